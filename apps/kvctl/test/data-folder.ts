@@ -53,7 +53,8 @@ export async function openFolder(
     if (at + 1 !== snapshotAfter) continue
     const position = { index: snapshotAfter, term: 1 }
     const writer = await openSnapshots({ directory }).create(position)
-    await writer.write(Buffer.from(JSON.stringify({ formatVersion: 1, ...position, timeMs: 0 })))
+    const head = { formatVersion: 1, ...position, timeMs: 0, configuration: { voters: ['a1'] }, incarnation: null }
+    await writer.write(Buffer.from(JSON.stringify(head)))
     const parts = store.snapshot()
     for (let part = parts.next(); part !== undefined; part = parts.next()) await writer.write(part)
     await writer.commit()

@@ -84,7 +84,7 @@ describe('flags', () => {
     expect(read(['--version'])).toEqual({ kind: 'print', text: 'the version\n' })
   })
 
-  it('takes a flag of an older release without effect, and says so', () => {
+  it('takes a flag of an older etcd without effect, and says so', () => {
     const outcome = read(['--cluster-active-size', '9', '--vv'])
     expect(given(outcome)).toEqual({})
     expect(outcome).toMatchObject({

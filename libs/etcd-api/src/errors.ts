@@ -59,7 +59,6 @@ export const etcdErrors = {
   noInflightDowngrade: ['grpc/failed-precondition', 'etcdserver: no inflight downgrade job'],
   permissionDenied: ['grpc/permission-denied', 'etcdserver: permission denied'],
   invalidAuthToken: ['grpc/unauthenticated', 'etcdserver: invalid auth token'],
-  notCapable: ['grpc/unavailable', 'etcdserver: not capable'],
   notSupportedForLearner: ['grpc/unavailable', 'etcdserver: rpc not supported for learner'],
   noLeader: ['grpc/unavailable', 'etcdserver: no leader'],
   leaderChanged: ['grpc/unavailable', 'etcdserver: leader changed'],

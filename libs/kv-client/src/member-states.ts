@@ -107,7 +107,7 @@ async function askMembers(connection: V2Connection, members: readonly ListedMemb
 }
 
 /**
- * For etcd, kvd and earlier versions of fleetd, which do not tell how they see the others. A member that follows a leader
+ * For etcd and kvd, which do not tell how they see the others. A member that follows a leader
  * proves a quorum. If that needs silent members, those about which it does not complain count as working.
  */
 function inferStates(

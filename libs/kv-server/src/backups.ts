@@ -4,15 +4,13 @@
  * @packageDocumentation
  */
 import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
-import { createStore, snapshotVersion } from '@cluster/kv-store/v2'
+import { createStore } from '@cluster/kv-store/v2'
 import { KvServerError } from './errors.ts'
 import { readEtcdBackend } from './etcd-files/backend.ts'
 import { isBoltFile, openBoltBuckets } from './etcd-files/bolt-reader.ts'
 import { joinEtcdStores } from './etcd-files/directory.ts'
 import { readSummary, readTree } from './etcd-files/own-buckets.ts'
-import { decodeFirstFormat, isFirstFormat } from './first-snapshot-format.ts'
 import { damagedBackup, digestBytes, digestOf, type InputFile, openInputFile, verifyDigest } from './input-file.ts'
-import { createStoresRestorer } from './replica/store-machine.ts'
 import type { StoresAtEntry } from './replica/stores.ts'
 import { encodeSnapshotFile } from './snapshot-file.ts'
 
@@ -53,7 +51,7 @@ export function openSnapshot(path: string, options: SnapshotOptions = {}): Snaps
 /** Whether a file begins like a snapshot of kvd or of etcd 3. @throws the errors of `open` and `read` */
 export function isSnapshot(path: string): boolean {
   using file = openInputFile(path)
-  return isFirstFormat(file) || isBoltFile(file)
+  return isBoltFile(file)
 }
 
 /** The size of a snapshot is a multiple of this, plus the digest. */
@@ -64,19 +62,6 @@ type SnapshotOptions = { readonly allowsMissingDigest?: boolean }
 /** Like `openSnapshot`, for a file that is open. */
 export function readSnapshot(file: InputFile, { allowsMissingDigest = false }: SnapshotOptions = {}): Snapshot {
   const { path, sizeBytes } = file
-  if (isFirstFormat(file)) {
-    const { parts, version, index, term, ...summary } = decodeFirstFormat(file)
-    const load = (): StoresAtEntry => {
-      if (version > snapshotVersion) {
-        const hint = 'restore it with the kvctl of that version'
-        throw new KvServerError('kv-server/unknown-snapshot', `${path} was saved by a newer kvd`, { hint })
-      }
-      const restorer = createStoresRestorer()
-      for (const part of parts) restorer.add(part)
-      return { ...restorer.finish(), index, term }
-    }
-    return { ...summary, sizeBytes, load }
-  }
   if (!isBoltFile(file)) {
     const hint = 'name a file that "snapshot save" has written'
     throw new KvServerError('kv-server/unknown-snapshot', `${path} is not a snapshot of kvd or etcd`, { hint })

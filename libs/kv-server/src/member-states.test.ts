@@ -12,7 +12,7 @@ function statesOf(answers: Readonly<Record<string, Said>>) {
   const members = Object.keys(answers).map((id) => ({ id, name: id, peerUrls: [`http://${id}`] }))
   return readMemberStates(members, {
     async fetch({ url }) {
-      const status = { commit: 9, lastIndex: 9, problems: [], ...answers[new URL(url).hostname] }
+      const status = { commit: 9, applied: 9, lastIndex: 9, problems: [], ...answers[new URL(url).hostname] }
       const body = (async function* () {
         yield Buffer.from(JSON.stringify(status))
       })()

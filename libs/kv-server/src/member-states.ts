@@ -39,21 +39,19 @@ export async function readMemberStates(
   const term = Math.max(...heard.map((status) => status.term))
   const newest = heard.filter((status) => status.term === term)
   const latest = newest.find(({ leader }) => leader !== undefined) ?? newest[0]
-  const applied = Math.max(...heard.map(appliedBy))
+  const applied = Math.max(...heard.map((status) => status.applied))
   return members.map(({ id, name, peerUrls }, at) => {
     const status = said[at]
     const votes = latest?.voters.includes(id) ?? name !== ''
     const leads = status !== undefined && latest?.leader === id
     const problems = status?.problems?.length ? status.problems : undefined
     const peerProblems = status?.peerProblems?.length ? status.peerProblems : undefined
-    const behind = status && applied - appliedBy(status)
+    const behind = status && applied - status.applied
     return { id, name, peerUrls, votes, leads, behind, problems, peerProblems, stall: status?.stall }
   })
 }
 
 /** A member whose disk hangs still learns the commit index, but applies nothing. */
-const appliedBy = ({ applied, commit }: MemberStatus): number => applied ?? commit
-
 /**
  * Whether a member is the only voter in its own eyes, while another member votes and does not follow it. It has then
  * returned from an old disk image, or has forced a new cluster, and its term says nothing about this one.

@@ -78,14 +78,12 @@ describe('members', () => {
     store.apply(clusterVersionCommand('2.3.0'), at)
     expect(store.index).toBe(3)
     expect(store.valueOf('/0/members/8e9e05c52164694d/raftAttributes')).toBe('{"peerURLs":["http://a:1"]}')
-    expect(store.valueOf('/0/members/8e9e05c52164694d/attributes')).toBe(
-      '{"name":"n","clientURLs":["http://a:2"],"leases":1,"v3":1}',
-    )
+    expect(store.valueOf('/0/members/8e9e05c52164694d/attributes')).toBe('{"name":"n","clientURLs":["http://a:2"]}')
     expect([store.valueOf('/0/version'), readClusterVersion(store)]).toEqual(['2.3.0', '2.3.0'])
   })
 
   it('leave out what is empty', () => {
-    expect(publishMemberCommand('1', { name: '', clientUrls: [] })).toMatchObject({ value: '{"leases":1,"v3":1}' })
+    expect(publishMemberCommand('1', { name: '', clientUrls: [] })).toMatchObject({ value: '{}' })
   })
 
   it('are read in the order of their numbers, started or not', () => {

@@ -28,10 +28,6 @@ export type Member = {
 const membersPath = '/0/members'
 const removedPath = '/0/removed_members'
 const versionPath = '/0/version'
-/** Ends the attributes that this release publishes. Older releases ignore it, and publish theirs without it. */
-const readsV3Attribute = '"v3":1'
-/** Comes before `readsV3Attribute`, which the previous release expects at the end. */
-const leasesAttribute = '"leases":1'
 
 /**
  * Derives the ID of a member. A founding member has a `clusterToken` and no `addedSeconds`. A member that is added at
@@ -110,8 +106,6 @@ export function publishMemberCommand(
   const fields = [
     ...(name === '' ? [] : [`"name":"${escapeGoJson(name)}"`]),
     ...(clientUrls.length === 0 ? [] : [`"clientURLs":${renderTexts(clientUrls)}`]),
-    leasesAttribute,
-    readsV3Attribute,
   ]
   return setCommand(`${membersPath}/${id}/attributes`, `{${fields.join()}}`)
 }
@@ -140,21 +134,6 @@ export function readMember(store: Store, id: string): Member | undefined {
   const attributes = store.valueOf(`${membersPath}/${id}/attributes`)
   return { id, name: '', clientUrls: [], peerUrls: [], ...readAttributes(raft), ...readAttributes(attributes ?? '{}') }
 }
-
-/** Whether no member last started with a release that cannot read v3's entries. */
-export const canAllMembersReadV3 = (store: Store): boolean =>
-  (store.childrenOf(membersPath) ?? []).every(
-    (id) => store.valueOf(`${membersPath}/${id}/attributes`)?.endsWith(`${readsV3Attribute}}`) !== false,
-  )
-
-/** Whether no member last started with a release that, as a leader, would never expire a leased key. */
-export const canAllMembersLease = (store: Store): boolean =>
-  store
-    .childrenOf(membersPath)
-    ?.every(
-      (id) =>
-        store.valueOf(`${membersPath}/${id}/attributes`)?.endsWith(`${leasesAttribute},${readsV3Attribute}}`) !== false,
-    ) === true
 
 /** Whether a member with this id was removed: its id never comes back. */
 export const isRemovedMember = (store: Store, id: string): boolean =>

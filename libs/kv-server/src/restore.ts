@@ -86,7 +86,7 @@ export async function writeStoreFiles(
   const founders = member === undefined ? [] : deriveInitialMembers(member)
   createMembershipStore(store).found(founders)
   const ids = member === undefined ? randomClusterAndMemberIds() : restoredIds(member)
-  const configuration = member && initialConfiguration(encodeInitialMembers(founders), ids.memberId)
+  const configuration = initialConfiguration(encodeInitialMembers(founders), ids.memberId)
   const log = files.openLog(ids)
   await runThenCloseWal(log, async () => {
     const at = { index, term }

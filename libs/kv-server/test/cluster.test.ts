@@ -822,7 +822,7 @@ describe('three members', () => {
       removed: [],
       rendered: '[]',
     }
-    stranger.know(news, () => ({ term: 1, commit: 2, lastIndex: 2, voters: [] }))
+    stranger.know(news, () => ({ term: 1, commit: 2, applied: 2, lastIndex: 2, voters: [] }))
     stranger.send({ type: 'timeout-now', from: 'd4', to: 'a1', term: 99 })
     await until(() => JSON.stringify(stranger.problems?.()).includes('this member belongs to cluster c1'))
     await settle(Promise.all(members.map((member) => member.close(20))))

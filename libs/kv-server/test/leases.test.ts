@@ -3,12 +3,9 @@ import { createStore } from '@cluster/kv-store/v2'
 import { createMvccStore } from '@cluster/kv-store/v3'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createEmbeddedKv } from '../src/embedded.ts'
-import { publishMemberCommand } from '../src/membership.ts'
-import { setCommand } from '../src/replica/commands.ts'
 import { createStoreLeases } from '../src/replica/leases.ts'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createCluster, ids } from './local-cluster.ts'
-import { propose } from './local-replica.ts'
 
 async function open() {
   const cluster = createCluster()
@@ -135,28 +132,6 @@ it.each(apiNames)('%s: a lease that is restored from a snapshot still expires', 
   await settle(Promise.all(members.map((member) => member.close(0))))
 })
 
-it.each(apiNames)('%s: renewals are entries while a member runs the previous release', async (name) => {
-  const { apis, leader, follower, other, pass, settle, timeUntil } = await open()
-  const { grant, renew, exists } = apis[name]
-  const { memberId } = other.status
-  const entriesOfRenewals = async (): Promise<number> => {
-    await renew(follower)
-    const { appliedIndex } = follower
-    await pass(2500)
-    await renew(follower)
-    return follower.appliedIndex - appliedIndex
-  }
-  await grant(follower)
-  await pass(2500)
-  await renew(follower)
-  await settle(propose(follower, setCommand(`/0/members/${memberId}/attributes`, '{"name":"old","v3":1}')))
-  await pass(2500)
-  expect([exists(leader), await entriesOfRenewals(), leader.store.leasedKeys()]).toEqual([true, 1, []])
-  await settle(propose(follower, publishMemberCommand(memberId, { name: 'new', clientUrls: [] })))
-  expect(await entriesOfRenewals()).toBe(0)
-  expect(await timeUntil(() => !exists(follower))).toSatisfy((ms: number) => ms >= 3980 && ms <= 4150)
-})
-
 it('a leased key shows its TTL, keeps its revision, and is reported as expired', async () => {
   const { apis, follower, kvOf, pass, settle } = await open()
   const kv = kvOf(follower)
@@ -236,9 +211,9 @@ describe('a long lease of v3', () => {
     leases.noteRestored()
     const [imported] = leases.take()
     const command = { kind: 'lease-renew', ids: [1n] } as const
-    expect([imported?.graceMs, imported?.expiry(5000, 1)]).toEqual([1000, command])
-    stores.mvcc.apply(command, { term: 1, timeMs: 5000 })
-    expect(imported?.expiry(6000, 1)).toBeUndefined()
+    expect([imported?.graceMs, imported?.expiry(5000)]).toEqual([1000, command])
+    stores.mvcc.apply(command, { timeMs: 5000 })
+    expect(imported?.expiry(6000)).toBeUndefined()
   })
 
   it('is renewed for its whole TTL by a member that had not applied its grant', async () => {

@@ -123,7 +123,7 @@ export function createMemoryReplica({
     // The deadlines in the store stand in for the leader's memory.
     renewLease: ({ id }, settle) => {
       if (replica.failure === undefined && /^-?\d/.test(id))
-        stores.mvcc.apply({ kind: 'lease-renew', ids: [BigInt(id)] }, { term: 2, timeMs: clock.nowMs })
+        stores.mvcc.apply({ kind: 'lease-renew', ids: [BigInt(id)] }, { timeMs: clock.nowMs })
       replica.readIndex((failure) => settle(failure, undefined))
     },
     readLease: (id, settle) =>
@@ -132,7 +132,8 @@ export function createMemoryReplica({
       ),
     sync: () => {
       apply({ kind: 'sync', timeMs: clock.nowMs })
-      if (stores.mvcc.leases.size > 0) apply({ kind: 'lease-expire', term: 2 })
+      for (const { id, deadlineMs } of [...stores.mvcc.leases.values()])
+        if (deadlineMs <= clock.nowMs) apply({ kind: 'lease-revoke', id })
     },
   }
   const v3 = createMvccReplica(stores, replica, {

@@ -12,7 +12,6 @@ import type { LoggedCommand } from '../src/replica/stores.ts'
 import { createMemoryReplica } from './memory-replica.ts'
 
 const currentMember = publishMemberCommand('a1', { name: 'new', clientUrls: [] })
-const previousMember = setCommand('/0/members/a1/attributes', '{"name":"old","v3":1}')
 const put = (key: string, valueBytes = 1) => ({ kind: 'put', key, value: new Uint8Array(valueBytes) }) as const
 const copy = (key: string) => ({ ...put(key, 0), ignoreValue: true })
 const txn = (success: Operation[], failure: Operation[] = []): Operation => ({
@@ -161,8 +160,6 @@ describe('a renewal', () => {
     ['that is unknown', [], [], ['renew 1 for 1000'], 0],
     ['that is revoked meanwhile', [grant(1n, 5)], [{ kind: 'lease-revoke', id: 1n }], ['renew 1 for 5000'], 0],
     ['whose grant arrives meanwhile', [], [grant(1n, 5)], ['renew 1 for 1000', 'renew 1 for 5000'], 5],
-    ['beside an older member', [grant(1n, 5), previousMember], [], inLog, 5],
-    ['while a member goes back', [grant(1n, 5)], [previousMember], ['renew 1 for 5000', ...inLog], 5],
   ]
 
   it.each(cases)('of a lease %s makes its calls', (_, before, meanwhile, calls, ttlSeconds) => {
@@ -182,12 +179,12 @@ describe('a renewal', () => {
   })
 
   it('shares an entry with at most 9,999 others, and gets the TTL of its own lease', () => {
-    const { v3, settle, settled, answerAll } = open([grant(1n, 5), grant(2n, 9), previousMember])
+    const { v3, settle, settled, answerAll } = open([grant(1n, 500), grant(2n, 900), grant(3n, 700)])
     for (let count = 0; count < 10_000; count += 1) v3.renew(count === 1 ? 2n : 1n, settle)
     v3.renew(3n, settle)
-    expect(answerAll()).toEqual([...inLog, 'lease-renew'])
+    expect(answerAll().slice(10_001)).toEqual([...inLog, 'lease-renew'])
     expect([0, 1, 9999, 10_000].map((at) => settled[at])).toMatchObject(
-      [5, 9, 5, 0].map((ttlSeconds) => ({ ttlSeconds })),
+      [500, 900, 500, 700].map((ttlSeconds) => ({ ttlSeconds })),
     )
   })
 })
@@ -198,7 +195,6 @@ describe('the time to live', () => {
     ['one that is due is 0', [grant(1n, 300)], 0, 'read 1', 0],
     ['one that the leader has not applied is almost its TTL', [grant(1n, 5)], undefined, 'read 1', 4999],
     ["a long lease is the log's", [grant(1n, 301)], 700, 'read 1', 299_000],
-    ["any lease beside an older member is the log's", [grant(1n, 5), previousMember], 700, 'read index', 3000],
     ['an unknown lease is undefined', [], 700, 'read 1', undefined],
   ])('of %s', (_, commands, leftMs, call, remainingMs) => {
     const { v3, apply, clock, settle, settled, answer } = open(commands.slice(1))

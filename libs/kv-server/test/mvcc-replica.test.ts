@@ -4,7 +4,6 @@ import { createMemoryDisk } from '@cluster/testing/memory-disk'
 import { expect, it } from 'vitest'
 import { dumpStore } from '../src/dump.ts'
 import { publishMemberCommand } from '../src/membership.ts'
-import { setCommand } from '../src/replica/commands.ts'
 import { createStoreLeases } from '../src/replica/leases.ts'
 import type { Replica } from '../src/replica/replica.ts'
 import { createStoresRestorer } from '../src/replica/store-machine.ts'
@@ -42,7 +41,7 @@ it('a snapshot, the log after it and a dump hold both stores', async () => {
   const restorer = createStoresRestorer()
   for (const part of dumpStore(after).parts) {
     restorer.add(part)
-    after.v3.store.apply(put('later'), { term: 9, timeMs: 0 })
+    after.v3.store.apply(put('later'), { timeMs: 0 })
   }
   const { store, mvcc } = restorer.finish()
   expect([store.valueOf('/1/a'), mvcc.revision, mvcc.stats.keys]).toEqual(['v2', 3, 2])
@@ -84,17 +83,9 @@ it('puts that copy a value count it against the quota, also while they wait toge
   await replica.close(20)
 })
 
-it('no v3 entry is written while a member runs a release that cannot read it', async () => {
-  const replica = createMemoryReplica()
-  replica.propose(setCommand('/0/members/b2/attributes', '{"name":"old"}'), () => undefined)
-  expect(await submit(replica, put('a'))).toEqual({ kind: 'failed', failure: 'not-capable' })
-  replica.propose(publishMemberCommand('b2', { name: 'new', clientUrls: [] }), () => undefined)
-  expect(await submit(replica, put('a'))).toMatchObject({ kind: 'put', revision: 2 })
-})
-
 it('a store that is already above its quota takes deletes, but no new lease', async () => {
   const replica = await openLocalReplica({ disk: createMemoryDisk(['/data']), origin: 1, quotaBytes: 100 })
-  replica.v3.store.apply(put('a', { value: new Uint8Array(1000) }), { term: 1, timeMs: 0 })
+  replica.v3.store.apply(put('a', { value: new Uint8Array(1000) }), { timeMs: 0 })
   expect(await submit(replica, { kind: 'lease-grant', id: 1n, ttlSeconds: 5 })).toMatchObject({ code: 'no-space' })
   expect(await submit(replica, { kind: 'delete-range', key: 'a' })).toMatchObject({ deleted: 1 })
   await replica.close(20)
@@ -112,17 +103,10 @@ it('a write that would not fit into a part of a snapshot is refused before the l
   expect([outcome, replica.proposed.length]).toEqual([{ kind: 'failed', failure: 'too-large' }, 0])
 })
 
-it('a member of an older release stops no writes once v3 has keys', async () => {
-  const replica = createMemoryReplica()
-  replica.v3.store.apply(put('a'), { term: 1, timeMs: 0 })
-  replica.propose(setCommand('/0/members/b2/attributes', '{"name":"old"}'), () => undefined)
-  expect(await submit(replica, put('a'))).toMatchObject({ kind: 'put' })
-})
-
 it('a compaction frees its memory without a further request, in as many turns as it takes', async () => {
   const replica = await openLocalReplica({ disk: createMemoryDisk(['/data']), origin: 1 })
   const { store } = replica.v3
-  for (let count = 0; count < 2500; count += 1) store.apply(put('a'), { term: 1, timeMs: 0 })
+  for (let count = 0; count < 2500; count += 1) store.apply(put('a'), { timeMs: 0 })
   await submit(replica, { kind: 'compact', revision: store.revision })
   await expect.poll(() => store.sizeInUseBytes, { interval: 1 }).toBeLessThan(1000)
   await replica.close(20)
@@ -148,7 +132,7 @@ it('no lease expires during the alarm CORRUPT, and each does afterwards', async 
 it('the leader tracks all leases again after the alarm CORRUPT, which may have refused their expiries', () => {
   const { store, v3 } = createMemoryReplica()
   const leases = createStoreLeases({ store, mvcc: v3.store })
-  const at = { term: 1, timeMs: 0 }
+  const at = { timeMs: 0 }
   v3.store.apply({ kind: 'lease-grant', id: 7n, ttlSeconds: 1 }, at)
   const disarm = { kind: 'alarm', action: 'deactivate', alarm: { memberId: '1', type: 'corrupt' } } as const
   leases.noteApplied(disarm, v3.store.apply(disarm, at))

@@ -3,16 +3,12 @@ import { Readable } from 'node:stream'
 import { createStore, leasedDeadlineMs } from '@cluster/kv-store/v2'
 import { createMvccStore } from '@cluster/kv-store/v3'
 import { describe, expect, it } from 'vitest'
-import { publishMemberCommand } from '../src/membership.ts'
 import { clockOffsetCommand } from '../src/replica/clock-offset.ts'
-import { setCommand } from '../src/replica/commands.ts'
 import { isRenewedInLog, keyLeaseTerms, mvccLeaseTerms } from '../src/replica/leases.ts'
 import { createStoreStateMachine } from '../src/replica/store-machine.ts'
 import type { LoggedCommand } from '../src/replica/stores.ts'
 import { set } from './local-replica.ts'
 
-const currentMember = publishMemberCommand('a1', { name: 'new', clientUrls: [] })
-const previousMember = setCommand('/0/members/a1/attributes', '{"name":"old","v3":1}')
 const grant = (id: bigint, ttlSeconds: number) => ({ kind: 'lease-grant', id, ttlSeconds }) as const
 const put = { kind: 'put', key: 'a', value: Uint8Array.of(1) } as const
 const alarm = (type: 'corrupt' | 'no-space') =>
@@ -25,7 +21,7 @@ function open(...commands: LoggedCommand[]) {
   const apply = (command: LoggedCommand, timeMs = 0) =>
     machine.apply(command, { index: ++counts.entries, term: 1, timeMs })
   for (const command of commands) apply(command)
-  return { ...stores, ...machine, deadlines: machine.deadlines ?? expect.fail(), apply, counts }
+  return { ...stores, ...machine, apply, counts }
 }
 
 it.each([
@@ -55,7 +51,7 @@ it.each([
 
 describe('the leader', () => {
   it('tracks a lease from its grant, and again from a renewal in the log, but not from a refused command', () => {
-    const { apply, takeLeases } = open(currentMember)
+    const { apply, takeLeases } = open()
     const commands: LoggedCommand[] = [
       grant(1n, 5),
       grant(1n, 5),
@@ -71,47 +67,24 @@ describe('the leader', () => {
   })
 
   it.each([5, 400])('revokes a lease of %i s that is due, during NOSPACE but not during CORRUPT', (ttlSeconds) => {
-    const { apply, takeLeases } = open(currentMember, grant(1n, ttlSeconds), alarm('no-space'))
+    const { apply, takeLeases } = open(grant(1n, ttlSeconds), alarm('no-space'))
     const [lease = expect.fail()] = takeLeases()
-    expect([lease.exists(), lease.expiry(400_000, 1)]).toEqual([true, { kind: 'lease-revoke', id: 1n }])
+    expect([lease.exists(), lease.expiry(400_000)]).toEqual([true, { kind: 'lease-revoke', id: 1n }])
     apply(alarm('corrupt'))
-    expect(lease.expiry(400_000, 1)).toBeUndefined()
+    expect(lease.expiry(400_000)).toBeUndefined()
     apply({ ...alarm('corrupt'), action: 'deactivate' })
     apply({ kind: 'lease-revoke', id: 1n })
     expect(lease.exists()).toBe(false)
   })
 
   it("looks at a long lease's deadline in the log at least every 150 s, and at most every second", () => {
-    const { apply, takeLeases } = open(currentMember, grant(1n, 400))
+    const { apply, takeLeases } = open(grant(1n, 400))
     const [lease = expect.fail()] = takeLeases()
-    const lookAt = (timeMs: number) => lease.expiry(timeMs, 1)?.kind ?? lease.ttlMs
+    const lookAt = (timeMs: number) => lease.expiry(timeMs)?.kind ?? lease.ttlMs
     expect([lease.graceMs, lease.ttlMs]).toEqual([150_000, 150_000])
     expect([150_000, 300_000.5, 399_999, 400_000].map(lookAt)).toEqual([150_000, 100_000, 1000, 'lease-revoke'])
     apply({ kind: 'lease-renew', ids: [1n] }, 20_000)
     expect(lookAt(400_000)).toBe(20_000)
-  })
-
-  it('expires by the log while a member runs the previous release, but not in a term with renewals in memory', () => {
-    const { apply, takeLeases, deadlines } = open(currentMember, grant(1n, 5))
-    const [lease = expect.fail()] = takeLeases()
-    const plansIn = (term: number) => [deadlines.nextMs(term), lease.expiry(5000, term)?.kind]
-    expect(plansIn(1)).toEqual([undefined, 'lease-revoke'])
-    apply(previousMember)
-    expect([...plansIn(1), ...plansIn(2)]).toEqual([undefined, 'lease-revoke', 0, undefined])
-    apply(currentMember)
-    expect(plansIn(2)).toEqual([undefined, 'lease-revoke'])
-  })
-
-  it.each([
-    [3000, 3000, 'sync'],
-    [5000, 5000, 'lease-expire'],
-    [7000, 5000, 'lease-expire'],
-  ])('serves a key due at %i ms and a lease due at 5000 ms first at %i ms, by %s', (keyMs, nextMs, kind) => {
-    const { apply, deadlines, store, mvcc } = open(previousMember, grant(1n, 5), set('key', 'x', keyMs))
-    const command = deadlines.commandAt(nextMs, 1)
-    expect([deadlines.nextMs(1), command.kind]).toEqual([nextMs, kind])
-    apply(command, nextMs)
-    expect([store.valueOf('/1/key') === undefined, mvcc.leases.size === 0]).toEqual([keyMs === nextMs, nextMs === 5000])
   })
 })
 
@@ -146,7 +119,6 @@ it.each<[LoggedCommand, boolean]>([
   [{ kind: 'compact', revision: 1 }, false],
   [{ kind: 'lease-revoke', id: 1n }, false],
   [{ kind: 'lease-renew', ids: [1n] }, false],
-  [{ kind: 'lease-expire', term: 1 }, false],
   [alarm('no-space'), false],
 ])('a full disk refuses only the commands that grow the store (%#)', (command, isRefused) =>
   expect(open().takesRoom?.(command)).toBe(isRefused),

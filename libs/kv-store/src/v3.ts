@@ -41,7 +41,7 @@ export { readsMaxOf } from './v3/range.ts'
 export { isMvccSnapshotPart } from './v3/snapshot.ts'
 export { createMvccStore, type MvccStoreOptions } from './v3/store.ts'
 export type {
-  CommandTermAndTime,
+  CommandTime,
   Lease,
   MvccContent,
   MvccRestorer,

@@ -67,7 +67,7 @@ describe('a snapshot', () => {
     expect(before.length).toBeGreaterThan(4)
   })
 
-  it('of the unreleased format 1 is refused', () => {
+  it('of an unknown lower format is refused', () => {
     const older = Uint8Array.from(snapshotOf(filled())[0] ?? [])
     older[0] = 1
     expect(codeOf(() => createSnapshotRestorer().add(older))).toBe('kv-store/invalid-snapshot')

@@ -82,8 +82,6 @@ export type Application = {
 export type Admission =
   /** `granted`: the machine has the certificate. `foreseen`: a member would grant it. */
   | ({ readonly kind: 'foreseen' | 'granted' } & JoinPreview)
-  /** The member is of a version that cannot say what it would do. */
-  | { readonly kind: 'unknown' }
   /** No member has admitted the machine: one line for each. `isUnready` if one was still starting when the wait ended. */
   | { readonly kind: 'failed'; readonly failures: readonly string[]; readonly isUnready: boolean }
 

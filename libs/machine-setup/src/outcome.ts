@@ -7,7 +7,6 @@ import { kvdDataDirectory } from './layout.ts'
 export type Notice =
   | { readonly kind: 'names-undone' }
   | { readonly kind: 'clock-skew'; readonly skewMs: number }
-  | { readonly kind: 'backup-without-mac' }
   /** The token's cluster has been restored to a CA that this machine has seen replaced. */
   | { readonly kind: 'retired-ca' }
   | { readonly kind: 'addresses-passed-over'; readonly address: string; readonly others: readonly string[] }
@@ -25,10 +24,6 @@ export const describeNotice = (notice: Notice): string =>
       { kind: 'clock-skew' },
       ({ skewMs }) =>
         `The clocks of this machine and the cluster differ by ${Math.round(skewMs / 1000)} s. On both: timedatectl set-ntp true`,
-    )
-    .with(
-      { kind: 'backup-without-mac' },
-      () => 'This backup has an earlier format without a MAC. It is authenticated by its copy of your key.',
     )
     .with(
       { kind: 'retired-ca' },

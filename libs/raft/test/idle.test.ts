@@ -52,7 +52,7 @@ it.each([
 it.each([
   ['does not answer', () => undefined],
   [
-    'knows no pauses',
+    'allows no pauses',
     (message: Message): Message => JSON.parse(JSON.stringify({ ...message, allowsPause: undefined })),
   ],
 ])('a leader does not pause while a follower %s', (_, rewrite) => {

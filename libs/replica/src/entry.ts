@@ -60,13 +60,13 @@ export type SnapshotMetadata = {
   readonly term: number
   /** The cluster time of the snapshot, in ms since 1970. A member that restores it never uses an earlier time. */
   readonly timeMs: number
-  /** The members as of that entry. If absent, the owner of the file is the only member. */
-  readonly configuration?: Configuration | undefined
+  /** The members as of that entry. */
+  readonly configuration: Configuration
   /**
    * Tells apart clusters that were founded with the same cluster ID (incarnation.ts). Null until the first command is
-   * applied. If absent, the cluster gets one only through `--force-new-cluster`.
+   * applied.
    */
-  readonly incarnation?: string | null | undefined
+  readonly incarnation: string | null
 }
 
 const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
@@ -88,7 +88,8 @@ export function decodeSnapshotMetadata(part: Uint8Array): SnapshotMetadata {
   }
   const { formatVersion, index, term, timeMs, configuration, incarnation } = parsed
   if (formatVersion !== 1) throw unknownSnapshot(`its format version is ${String(formatVersion)}, this program knows 1`)
-  if (!Number.isSafeInteger(index) || !Number.isSafeInteger(term) || !Number.isFinite(timeMs)) {
+  const hasPosition = Number.isSafeInteger(index) && Number.isSafeInteger(term) && Number.isFinite(timeMs)
+  if (!hasPosition || configuration === undefined || incarnation === undefined) {
     throw unknownSnapshot(`its head is ${JSON.stringify(parsed)}`)
   }
   return { formatVersion, index: index ?? 0, term: term ?? 0, timeMs: timeMs ?? 0, configuration, incarnation }

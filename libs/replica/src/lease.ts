@@ -21,8 +21,8 @@ export type LeaseTerms = {
 export type Lease<Command> = LeaseTerms & {
   /** False once the lease has ended. */
   readonly exists: () => boolean
-  /** The command that ends the lease. Undefined gives it another `ttlMs`, which is read anew. `term` is that of the last applied entry. */
-  readonly expiry: (timeMs: number, term: number) => Command | undefined
+  /** The command that ends the lease. Undefined gives it another `ttlMs`, which is read anew. */
+  readonly expiry: (timeMs: number) => Command | undefined
 }
 
 /** `remainingMs` is undefined after a failure, and if the leader has not applied the lease's grant yet. */

@@ -44,10 +44,10 @@ export type HashableState = {
 
 /** Hooks for TTL expiry: once a deadline has passed, the leader proposes `commandAt`, at most twice a second. */
 export type ExpiryHooks<Command> = {
-  /** The earliest deadline in cluster time, if there is one. `term` is that of the last applied entry. */
-  readonly nextMs: (term: number) => number | undefined
+  /** The earliest deadline in cluster time, if there is one. */
+  readonly nextMs: () => number | undefined
   /** The command that expires everything that is due at this time. */
-  readonly commandAt: (timeMs: number, term: number) => Command
+  readonly commandAt: (timeMs: number) => Command
 }
 
 /**

@@ -137,10 +137,10 @@ export function wrapWithMemberList<Command, Outcome>(inner: StateMachine<Command
       kind === commandEnvelopeKind.command && inner.takesRoom?.(codec.decode(content)) !== false,
     content: inner.content,
     deadlines: deadlines && {
-      nextMs: (term) => deadlines.nextMs(term),
-      commandAt: (timeMs, term) => ({
+      nextMs: () => deadlines.nextMs(),
+      commandAt: (timeMs) => ({
         kind: commandEnvelopeKind.command,
-        content: codec.encode(deadlines.commandAt(timeMs, term)),
+        content: codec.encode(deadlines.commandAt(timeMs)),
       }),
     },
   }

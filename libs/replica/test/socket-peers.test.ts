@@ -1,9 +1,12 @@
 import { type FrameStreamAdmission, openFrameStream, serveFrameStreams } from '@cluster/http/internal'
 import { emptyConfiguration } from '@cluster/raft/internal'
-import { afterEach, expect, it } from 'vitest'
+import { afterEach, expect, it, vi } from 'vitest'
 import { decodePeerMessage, encodePeerMessage } from '../src/transport/peer-wire.ts'
 import type { MembershipView, PeerMessage } from '../src/transport/peers.ts'
 import { openSocketTransport, type SocketTransport } from '../src/transport/socket-peers.ts'
+
+// A later release, which also speaks the version of this one.
+vi.mock('../src/transport/peer-wire.ts', async (load) => ({ ...(await load<object>()), supportedWireVersions: [2, 1] }))
 
 const listen = { kind: 'tcp', host: '127.0.0.1', port: 0 } as const
 const closers: (() => Promise<void>)[] = []
@@ -26,7 +29,7 @@ const newsOf = (self: string, urls: Readonly<Record<string, string>>): Membershi
   removed: [],
   rendered: '[]',
 })
-const status = { term: 1, commit: 2, lastIndex: 2, voters: [] }
+const status = { term: 1, commit: 2, applied: 2, lastIndex: 2, voters: [] }
 const urlOf = (peers: SocketTransport): string => peers.listeners[0]?.url ?? ''
 const ping = (from: string, to: string): PeerMessage => ({ type: 'heartbeat', from, to, term: 1, commit: 0, round: 1 })
 const generous = { timeout: 20_000, interval: 10 }

@@ -15,6 +15,7 @@ async function backUp() {
     createdAtMs: 0,
     programVersion: '1',
     members: [],
+    caHistory: [],
     keyring,
     revocationLists: [await createRevocationList(keyring.signer, { revoked: [] })],
     store,
@@ -35,15 +36,13 @@ function hasValidMac(content: Uint8Array, key: string): boolean {
   return isValid()
 }
 const edit = (content: Buffer, from: string, to: string) => gzipSync(gunzipSync(content).toString().replace(from, to))
-const inFormat = (version: number, content: Buffer) => edit(content, '"clusterBackup":2', `"clusterBackup":${version}`)
+const inFormat = (version: number, content: Buffer) => edit(content, '"clusterBackup":1', `"clusterBackup":${version}`)
 
 it.each([
   ['the backup of another cluster', forger.content],
-  ['the same in the format without a MAC', inFormat(1, forger.content)],
-  ['the same with an empty key', edit(inFormat(1, forger.content), forger.key, '')],
-  ['the same with the public key', edit(inFormat(1, forger.content), forger.key, recipient)],
-  ['the same in a future format', inFormat(3, forger.content)],
-  ['a backup whose MAC was removed', inFormat(2, own.content)],
+  ['the same without a MAC', inFormat(1, forger.content)],
+  ['the same in a future format', inFormat(2, forger.content)],
+  ['a backup whose MAC was removed', inFormat(1, own.content)],
   ['a backup with more after it', Buffer.concat([own.content, forger.content])],
   ['a backup with more before it', Buffer.concat([forger.content, own.content])],
   ['nothing', Buffer.alloc(0)],
@@ -56,13 +55,9 @@ it('the MAC covers every byte', () => {
   expect(own.content.findIndex((byte, at) => hasValidMac(own.content.with(at, byte ^ 1), own.key))).toBe(-1)
 })
 
-it('a genuine backup of either format is read, and the reader learns which it is', async () => {
-  expect(await decode(own.content)).toMatchObject({ hasMac: true })
-  expect(await decode(inFormat(1, own.content))).toMatchObject({ hasMac: false })
-})
+it('a genuine backup is read', async () => expect(await decode(own.content)).toMatchObject({ programVersion: '1' }))
 
 it('the holder of a replaced key cannot make a backup, whatever the order of the keys', async () => {
-  for (const content of [forger.content, inFormat(1, forger.content)])
-    for (const keys of [`${own.key}\n${forger.key}`, `${forger.key}\n${own.key}`])
-      await expect(decode(content, keys)).rejects.toMatchObject({ code: 'trust/old-backup-key' })
+  for (const keys of [`${own.key}\n${forger.key}`, `${forger.key}\n${own.key}`])
+    await expect(decode(forger.content, keys)).rejects.toMatchObject({ code: 'trust/old-backup-key' })
 })

@@ -13,7 +13,7 @@ const keyring = await createKeyring()
 const revocationLists = [await createRevocationList(keyring.signer, { revoked: [] })]
 const encode = (parts: Iterable<Uint8Array>) =>
   encodeBackup({
-    ...{ createdAtMs: 0, programVersion: '1', members: [], keyring, revocationLists },
+    ...{ createdAtMs: 0, programVersion: '1', members: [], caHistory: [], keyring, revocationLists },
     store: { index: 1, term: 1, version: 1, parts },
   })
 

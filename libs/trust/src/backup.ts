@@ -5,8 +5,7 @@
 import { createHash } from 'node:crypto'
 import { pipeline, Readable } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
-import { promisify } from 'node:util'
-import { constants, createGunzip, createGzip, gunzip } from 'node:zlib'
+import { createGunzip, createGzip } from 'node:zlib'
 import { type RevocationList, readRevocationLists } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
 import { isClusterError } from '@cluster/prelude'
@@ -32,8 +31,6 @@ export type BackupSource = () => AsyncIterable<Uint8Array> | Iterable<Uint8Array
 
 /** The decrypted content of a backup, from `decodeBackup`. It holds the CA's private keys, so keep it secret. */
 export type ClusterBackup = {
-  /** False for format 1, which is authenticated by the copy of the backup key in its header. */
-  readonly hasMac: boolean
   readonly createdAtMs: number
   /** The version of the program that made it. */
   readonly programVersion: string
@@ -44,14 +41,14 @@ export type ClusterBackup = {
     readonly address?: string | undefined
   }[]
   readonly keyring: Keyring
-  /** The fingerprints of the CAs that the cluster had had until then. Absent in the backups of earlier versions. */
-  readonly caHistory?: readonly string[] | undefined
+  /** The fingerprints of the CAs that the cluster had had until then. */
+  readonly caHistory: readonly string[]
   readonly revocationLists: readonly RevocationList[]
   /** `parts` reads the file again, and throws `trust/bad-backup` if that has changed. */
   readonly store: Omit<StoreContent, 'parts'> & { readonly parts: AsyncIterable<Uint8Array> }
 }
 
-const formatVersion = 2
+const formatVersion = 1
 const chunkSize = 64 * 1024
 
 const versionSchema = v.object({ clusterBackup: v.number(), programVersion: v.string() })
@@ -74,9 +71,9 @@ const headerSchema = v.object({
  * and yields to the event loop between the parts.
  */
 export async function* encodeBackup(
-  backup: Omit<ClusterBackup, 'hasMac' | 'store'> & { readonly store: StoreContent },
+  backup: Omit<ClusterBackup, 'store'> & { readonly store: StoreContent },
 ): AsyncGenerator<Uint8Array> {
-  const { keyring, revocationLists, members, caHistory = [], store, ...facts } = backup
+  const { keyring, revocationLists, members, caHistory, store, ...facts } = backup
   const { parts, ...position } = store
   async function* frames(): AsyncGenerator<Uint8Array> {
     const header: v.InferOutput<typeof headerSchema> = {
@@ -131,7 +128,7 @@ export async function decodeBackup(
   options: { readonly allowsOldKey?: boolean } = {},
 ): Promise<ClusterBackup> {
   const keys = keyText.match(/AGE-SECRET-KEY-1[0-9A-Z]+/g) ?? ['']
-  const { hasMac, digests } = await authenticate(decrypt(source, keys), keys)
+  const digests = await authenticate(decrypt(source, keys), keys)
   const read = () => readFrames(requireUnchanged(decrypt(source, keys), digests))
   let headerText = ''
   for await (const frame of read()) {
@@ -150,7 +147,6 @@ export async function decodeBackup(
     )
   }
   if (header === undefined) throw notBackup()
-  if (!hasMac && header.clusterBackup !== 1) throw forgedBackup()
   if (!options.allowsOldKey && !keys.every((key) => header.secrets.backupKey.includes(key))) {
     const hint =
       'anyone who has the old key could have made this file. Take a newer backup or, if no such person could write to the place of this one, add --allow-old-key'
@@ -164,7 +160,6 @@ export async function decodeBackup(
   const { createdAtMs, programVersion, members, ca, caHistory, secrets, store } = header
   const [keyring, revocationLists] = [await assembleKeyring(ca, secrets), readRevocationLists(header.revocationLists)]
   return {
-    hasMac,
     createdAtMs,
     programVersion,
     members,
@@ -181,15 +176,12 @@ const digestOf = (chunk: Uint8Array): string => createHash('sha256').update(chun
 async function authenticate(compressed: AsyncIterable<Uint8Array>, keys: readonly string[]) {
   const verifiers = keys.map(createMacVerifier)
   const digests: string[] = []
-  let first: Uint8Array | undefined
   for await (const chunk of compressed) {
-    first ??= chunk
     digests.push(digestOf(chunk))
     for (const { update } of verifiers) update(chunk)
   }
-  const hasMac = verifiers.some(({ isValid }) => isValid())
-  if (!hasMac && !(await hasKeyInHeader(first ?? Buffer.alloc(0), keys))) throw forgedBackup()
-  return { hasMac, digests }
+  if (!verifiers.some(({ isValid }) => isValid())) throw forgedBackup()
+  return digests
 }
 
 /** Passes on only chunks that were authenticated. age always cuts a content at the same places. */
@@ -231,17 +223,6 @@ async function* readFrames(compressed: AsyncIterable<Uint8Array>): AsyncGenerato
     throw isClusterError(error) ? error : notBackup()
   }
   if (heldBytes > 0) throw notBackup()
-}
-
-/**
- * Authenticates format 1, which has no MAC. Its header has the private backup key, which a forger lacks, and age lets
- * nobody change a part of a file without that key. Only the start is inflated, because the file may be a gzip bomb.
- */
-async function hasKeyInHeader(compressed: Uint8Array, keys: readonly string[]): Promise<boolean> {
-  const options = { finishFlush: constants.Z_SYNC_FLUSH }
-  const start = await promisify(gunzip)(compressed.subarray(0, 16 * 1024), options).catch(() => '')
-  const [header = ''] = start.toString().split('\n', 1)
-  return keys.some((key) => header.includes(`"backupKey":"${key}`))
 }
 
 const forgedBackup = (): TrustError =>

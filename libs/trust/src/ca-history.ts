@@ -6,10 +6,10 @@ import * as v from 'valibot'
 
 const lengthMax = 64
 
-/** A history that is malformed, or that an earlier version has left out, counts as empty. */
+/** A history that is malformed counts as empty. */
 export const caHistorySchema = v.fallback(
-  v.optional(v.pipe(v.array(v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/))), v.maxLength(lengthMax))),
-  undefined,
+  v.pipe(v.array(v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/))), v.maxLength(lengthMax)),
+  [],
 )
 
 /** Joins histories without repeats, and drops the oldest entries beyond the limit. */

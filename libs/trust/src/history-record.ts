@@ -108,7 +108,7 @@ export function createHistoryRecorder(store: LocalStore, options: HistoryRecorde
   }
 }
 
-/** The members of a backup from before there was a history. They are taken to have this member's ports. */
+/** The members of a backup that was made before the history was first recorded. They are taken to have this member's ports. */
 async function listCertifiedMembers(tables: TrustTables, ownPeerUrl: string): Promise<StoreHistory['former']> {
   return [...(await tables.machines.list())].flatMap(([machine, { current }]) => {
     if (current?.role !== 'member') return []

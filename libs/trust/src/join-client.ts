@@ -51,15 +51,11 @@ export const joinCluster = (target: JoinTarget, request: Omit<JoinRequest, 'secr
 /**
  * Asks what `joinCluster` would give. The member uses no token and issues nothing.
  *
- * @returns undefined if the member is of a version that has no preview
  * @throws the errors with which `joinCluster` would fail
  */
-export async function previewJoin(
-  target: JoinTarget,
-  request: Omit<JoinRequest, 'secret'>,
-): Promise<JoinPreview | undefined> {
+export async function previewJoin(target: JoinTarget, request: Omit<JoinRequest, 'secret'>): Promise<JoinPreview> {
   const reply = await send(target, previewPath, request)
-  return reply.status === 404 ? undefined : readReply(target, reply, previewResponseSchema)
+  return readReply(target, reply, previewResponseSchema)
 }
 
 /**

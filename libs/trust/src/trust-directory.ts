@@ -113,7 +113,7 @@ export const peekNextMachineCsr = (machine: string, { keyFile }: TrustDirectoryP
  */
 export async function writeMachineCredentials(
   files: TrustDirectoryPaths,
-  credentials: MachineCredentials & Pick<ClusterBackup, 'caHistory'>,
+  credentials: MachineCredentials & Partial<Pick<ClusterBackup, 'caHistory'>>,
   key: Pick<MachineKey, 'keyFile'> = files,
 ): Promise<void> {
   await withTrustLock(files, () => replaceCredentials(files, credentials, key))
@@ -122,7 +122,7 @@ export async function writeMachineCredentials(
 /** The caller holds the lock. */
 async function replaceCredentials(
   files: TrustDirectoryPaths,
-  { certificate, authorities, revoked, caHistory = [] }: MachineCredentials & Pick<ClusterBackup, 'caHistory'>,
+  { certificate, authorities, revoked, caHistory = [] }: MachineCredentials & Partial<Pick<ClusterBackup, 'caHistory'>>,
   { keyFile }: Pick<MachineKey, 'keyFile'>,
 ): Promise<void> {
   const storage = createFileCredentialStorage(files)
@@ -158,7 +158,7 @@ export async function foundCluster(
     key,
   })
   await withTrustLock(files, async () => {
-    await replaceCredentials(files, { ...credentials, caHistory: backup?.caHistory }, next)
+    await replaceCredentials(files, { ...credentials, caHistory: backup?.caHistory ?? [] }, next)
     await createFileCredentialStorage(files).writeAuthority(backup === undefined ? { ca } : { ca, isRestored: true })
   })
 }

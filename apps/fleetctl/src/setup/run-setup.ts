@@ -38,7 +38,6 @@ export async function runSetup(context: CommandContext, flags: SetupFlags, reque
   const { confirmation } = prepared
   const { report = [], effects = [], question = '' } = confirmation ? describeConfirmation(confirmation) : {}
   const steps = prepared.steps.flatMap(describeStep)
-  if (prepared.outcome === undefined) steps.push('Go on as that member answers. Its version cannot say in advance how')
   const ended = await confirm(
     context,
     { dryRun, yes },

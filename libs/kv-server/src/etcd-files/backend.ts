@@ -78,7 +78,7 @@ export function readEtcdBackend(file: InputFile): EtcdBackend {
       const { memberId, type } = alarm.decode(key)
       if (type !== 'NOSPACE') throw damagedBackup(file.path, 'etcd has raised its CORRUPT alarm')
       const active = { memberId: memberId.toString(16), type: 'no-space' } as const
-      mvcc.apply({ kind: 'alarm', action: 'activate', alarm: active }, { term: 0, timeMs: 0 })
+      mvcc.apply({ kind: 'alarm', action: 'activate', alarm: active }, { timeMs: 0 })
     }
     return { mvcc, auth: readAuth(buckets), index: meta('consistent_index') ?? 0, term: meta('term') ?? 0 }
   } catch (error) {

@@ -125,7 +125,7 @@ export function readRestoredEtcdMember(directory: string): RestoredEtcdMember | 
 export function joinEtcdStores(tree: ImportedEtcdStore, { mvcc, auth, ...backend }: EtcdBackend): StoresAtEntry {
   // A log with fewer entries counts as empty.
   const [index, term] = [Math.max(tree.index, backend.index, 2), Math.max(tree.term, backend.term, 1)]
-  for (const alarm of mvcc.alarms) mvcc.apply({ kind: 'alarm', action: 'deactivate', alarm }, { term, timeMs: 0 })
+  for (const alarm of mvcc.alarms) mvcc.apply({ kind: 'alarm', action: 'deactivate', alarm }, { timeMs: 0 })
   loadV3Auth(tree.store, auth, index)
   return { store: tree.store, mvcc, index, term }
 }

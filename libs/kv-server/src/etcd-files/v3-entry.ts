@@ -54,7 +54,7 @@ export function replayV3Request(backend: EtcdBackend, data: Uint8Array): boolean
     const command = commandDecoders[number]?.(Buffer.from(bytesField(request, number)))
     if (command === undefined || validateCommand(command, Number.MAX_SAFE_INTEGER) !== undefined) continue
     if (isAllowed(backend, command, readProtoMessage(bytesField(request, headerField))))
-      backend.mvcc.apply(command, { term: 0, timeMs: 0 })
+      backend.mvcc.apply(command, { timeMs: 0 })
   }
   return true
 }

@@ -1,19 +1,15 @@
-/** The informational endpoints, such as `/version`. They work without a leader. */
-import { escapeGoJson } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import { byteStringOf } from '@cluster/prelude'
 import { etcdVersion } from '../defaults.ts'
-import { canAllMembersReadV3, readClusterVersion, readMembers } from '../membership.ts'
+import { readClusterVersion, readMembers } from '../membership.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { RouteHandler } from './api-ports.ts'
 import { respondJson, respondText } from './plain-answers.ts'
 
-/** `/version`: the versions of this server and of the cluster, which is at v3 once all members can read v3 entries. */
+/** `/version`: the versions of this server and of the cluster. */
 export function respondVersion(exchange: Exchange, { store }: Replica): void {
-  const recorded = readClusterVersion(store)
-  const cluster =
-    recorded === undefined ? 'not_decided' : canAllMembersReadV3(store) ? etcdVersion.replace(/\d+$/, '0') : recorded
-  respondJson(exchange, 200, `{"etcdserver":"${etcdVersion}","etcdcluster":"${escapeGoJson(cluster)}"}`)
+  const cluster = readClusterVersion(store) === undefined ? 'not_decided' : etcdVersion.replace(/\d+$/, '0')
+  respondJson(exchange, 200, `{"etcdserver":"${etcdVersion}","etcdcluster":"${cluster}"}`)
 }
 
 /**

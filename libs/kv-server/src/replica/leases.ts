@@ -1,13 +1,11 @@
 /**
- * The leases of both APIs, as the replica tracks them: leased keys of v2, and v3's leases. Their grants and expiries are
- * commands that the previous release applies too.
+ * The leases of both APIs, as the replica tracks them: leased keys of v2, and v3's leases.
  *
  * @see docs/decisions/046-renewals-in-memory.md
  */
 import { type KeyLease, leaseSecondsOf, type StorePath } from '@cluster/kv-store/v2'
 import type { LeaseId } from '@cluster/kv-store/v3'
 import type { Lease, LeaseTerms } from '@cluster/replica/internal/parts'
-import { canAllMembersLease } from '../membership.ts'
 import type { LoggedCommand, LoggedOutcome, Stores } from './stores.ts'
 
 /** A leased key with at most this TTL gets half of it from a new leader, so that an election does not delay a failover. */
@@ -43,13 +41,6 @@ const none: readonly never[] = []
 
 export function createStoreLeases({ store, mvcc }: Stores) {
   let granted: Lease<LoggedCommand>[] = []
-  /** The last term in which renewals may have stayed in the leader's memory. */
-  let memoryTerm = 0
-
-  const expiresByLog = (term: number): boolean => {
-    if (canAllMembersLease(store)) memoryTerm = term
-    return memoryTerm !== term
-  }
 
   const addKey = (path: StorePath, lease: KeyLease): void => {
     const compare = { value: undefined, index: lease.modifiedIndex }
@@ -65,10 +56,8 @@ export function createStoreLeases({ store, mvcc }: Stores) {
     const lease = mvcc.leases.get(id)
     if (lease === undefined) return
     const exists = (): boolean => mvcc.leases.has(id)
-    const expiry: Lease<LoggedCommand>['expiry'] = (_, term) =>
-      expiresByLog(term) || mvcc.alarms.some(({ type }) => type === 'corrupt')
-        ? undefined
-        : { kind: 'lease-revoke', id }
+    const expiry = (): LoggedCommand | undefined =>
+      mvcc.alarms.some(({ type }) => type === 'corrupt') ? undefined : { kind: 'lease-revoke', id }
     if (!isRenewedInLog(lease.ttlSeconds))
       return void granted.push({ ...mvccLeaseTerms(id, lease.ttlSeconds), exists, expiry })
     // The leader looks at the deadline in the log again and again, the last time when it has passed.
@@ -81,13 +70,13 @@ export function createStoreLeases({ store, mvcc }: Stores) {
       },
       graceMs,
       exists,
-      expiry: (timeMs, term) => {
+      expiry: (timeMs) => {
         const deadlineMs = mvcc.leases.get(id)?.deadlineMs ?? 0
         // A lease that was imported or restored has no deadline yet.
         if (deadlineMs === 0) return { kind: 'lease-renew', ids: [id] }
         const leftMs = deadlineMs - timeMs
         waitMs = Math.min(graceMsMax, Math.max(waitMsMin, Math.ceil(leftMs)))
-        return leftMs > 0 ? undefined : expiry(timeMs, term)
+        return leftMs > 0 ? undefined : expiry()
       },
     })
   }
@@ -97,8 +86,6 @@ export function createStoreLeases({ store, mvcc }: Stores) {
   }
 
   return {
-    /** Whether v3's leases expire by their deadlines in the log, because a member of the previous release renews there. */
-    expiresByLog,
     noteApplied(command: LoggedCommand, outcome: LoggedOutcome): void {
       if (outcome.kind === 'changed') {
         const { path, node, index } = outcome.event

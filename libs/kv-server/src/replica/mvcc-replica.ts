@@ -21,13 +21,12 @@ import type {
   Timers,
 } from '@cluster/replica/internal/parts'
 import { serverLimits } from '../limits.ts'
-import { canAllMembersLease, canAllMembersReadV3 } from '../membership.ts'
 import { isRenewedInLog, mvccLeaseTerms } from './leases.ts'
 import type { Reclaimer } from './reclaimer.ts'
 import type { LoggedCommand, LoggedOutcome, Stores } from './stores.ts'
 
-/** A request without an outcome. `not-capable`: another member cannot read v3 entries yet, so none was written. */
-export type MvccFailure = { readonly kind: 'failed'; readonly failure: ProposalFailure | 'not-capable' }
+/** A request without an outcome. */
+export type MvccFailure = { readonly kind: 'failed'; readonly failure: ProposalFailure }
 
 /** The v3 half of a member (`Replica.v3`). Every callback is called exactly once. */
 export interface MvccReplica {
@@ -46,8 +45,8 @@ export interface MvccReplica {
     caller?: ProposalCancellation,
   ): void
   /**
-   * Renews a lease in the leader's memory. The renewal of a long lease is also an entry, as is every renewal while a member
-   * runs the previous release; concurrent renewals share one. `ttlSeconds` is 0 if there is no such lease.
+   * Renews a lease in the leader's memory. The renewal of a long lease is also an entry; concurrent
+   * renewals share one. `ttlSeconds` is 0 if there is no such lease.
    */
   renew(
     id: LeaseId,
@@ -82,7 +81,6 @@ export function createMvccReplica(
   replica: Pick<ReplicaPort<LoggedCommand, LoggedOutcome>, 'propose' | 'readIndex' | 'status' | 'nowMs'> & LeasePort,
   { timers, log, reclaim, quotaBytes = 2 * 2 ** 30, txnOperationsMax }: MvccReplicaOptions,
 ): MvccReplica {
-  let isCapable = false
   /** What the waiting puts with `ignoreValue` may copy. Their entries are tiny, so the limits of the log do not bound it. */
   let reservedBytes = 0
   let isRaisingAlarm = false
@@ -92,9 +90,6 @@ export function createMvccReplica(
   const freeBytesOf = (): number => quotaBytes - store.sizeInUseBytes - tree.sizeInUseBytes
 
   const propose: MvccReplica['submit'] = (command, settle, caller) => {
-    // Once v3 has keys, an older member has failed already, and must not stop the others.
-    isCapable ||= store.revision > 1 || canAllMembersReadV3(tree)
-    if (!isCapable) return settle({ kind: 'failed', failure: 'not-capable' })
     if (encodedSizeMax(command) > commandBytesMax) return settle({ kind: 'failed', failure: 'too-large' })
     replica.propose(
       command,
@@ -170,14 +165,13 @@ export function createMvccReplica(
   }
 
   const renew: MvccReplica['renew'] = (id, settle) => {
-    if (!canAllMembersLease(tree)) return renewInLog(id, settle)
     const ttlOf = (): number => store.leases.get(id)?.ttlSeconds ?? 0
     const ttlSeconds = ttlOf()
     replica.renewLease(mvccLeaseTerms(id, Math.max(1, ttlSeconds)), (failure) => {
       if (failure !== undefined) settle({ kind: 'failed', failure })
       else if (ttlOf() === 0) settle({ kind: 'renewed', ttlSeconds: 0 })
       // How a lease is renewed depends on its TTL, which this member did not know if it had not applied the grant.
-      else if (ttlOf() !== ttlSeconds || !canAllMembersLease(tree)) renew(id, settle)
+      else if (ttlOf() !== ttlSeconds) renew(id, settle)
       // The renewal in memory keeps the leader from appending an expiry behind this entry.
       else if (isRenewedInLog(ttlSeconds)) renewInLog(id, settle)
       else settle({ kind: 'renewed', ttlSeconds })
@@ -188,21 +182,13 @@ export function createMvccReplica(
     deadlineMs === 0 ? ttlSeconds * 1000 - 1 : deadlineMs - replica.nowMs()
 
   const timeToLive: MvccReplica['timeToLive'] = (id, settle) => {
-    const answer = (failure: ProposalFailure | undefined, remainingMs: (lease: Lease) => number): void => {
+    replica.readLease(`${id}`, (failure, leftMs) => {
+      if (failure !== undefined) return settle({ kind: 'failed', failure })
       const lease = store.leases.get(id)
-      settle(
-        failure === undefined
-          ? { kind: 'read', remainingMs: lease && remainingMs(lease) }
-          : { kind: 'failed', failure },
-      )
-    }
-    if (canAllMembersLease(tree))
-      replica.readLease(`${id}`, (failure, leftMs) =>
-        answer(failure, (lease) =>
-          isRenewedInLog(lease.ttlSeconds) ? leftInLog(lease) : (leftMs ?? lease.ttlSeconds * 1000 - 1),
-        ),
-      )
-    else replica.readIndex((failure) => answer(failure, leftInLog))
+      const remainingMs =
+        lease && (isRenewedInLog(lease.ttlSeconds) ? leftInLog(lease) : (leftMs ?? lease.ttlSeconds * 1000 - 1))
+      settle({ kind: 'read', remainingMs })
+    })
   }
 
   return {

@@ -39,8 +39,6 @@ export function createStoreStateMachine(
 ): StoreStateMachine {
   const { store, mvcc } = stores
   const leases = createStoreLeases(stores)
-  const loggedLeaseDeadlineMs = (term: number): number | undefined =>
-    mvcc.leases.size > 0 && leases.expiresByLog(term) ? mvcc.nextDeadlineMs(term) : undefined
   let clockOffsetMs = 0
   return {
     apply: (command, at) => {
@@ -60,29 +58,15 @@ export function createStoreStateMachine(
       leases.noteRestored()
     },
     takesRoom,
-    deadlines: {
-      nextMs: (term) => {
-        const [keyMs, leaseMs] = [store.nextDeadlineMs, loggedLeaseDeadlineMs(term)]
-        return keyMs === undefined || leaseMs === undefined ? (keyMs ?? leaseMs) : Math.min(keyMs, leaseMs)
-      },
-      commandAt: (timeMs, term) =>
-        isDue(loggedLeaseDeadlineMs(term), timeMs) ? { kind: 'lease-expire', term } : { kind: 'sync', timeMs },
-    },
+    deadlines: { nextMs: () => store.nextDeadlineMs, commandAt: (timeMs) => ({ kind: 'sync', timeMs }) },
     clockOffsetMs: () => clockOffsetMs,
     takeLeases: leases.take,
   }
 }
 
-const isDue = (deadlineMs: number | undefined, timeMs: number): boolean =>
-  deadlineMs !== undefined && deadlineMs <= timeMs
-
 /** Applies a log entry's command to the store that it is for. */
 export function applyCommand({ store, mvcc }: Stores, command: LoggedCommand, at: CommandIndexAndTime): LoggedOutcome {
-  if (!v3.isMvccCommand(command)) return store.apply(command, at)
-  // The leader proposes one expiry at a time, so that of leases also serves the tree.
-  if (command.kind === 'lease-expire' && isDue(store.nextDeadlineMs, at.timeMs))
-    store.apply({ kind: 'sync', timeMs: at.timeMs }, at)
-  return mvcc.apply(command, at)
+  return v3.isMvccCommand(command) ? mvcc.apply(command, at) : store.apply(command, at)
 }
 
 /** The state as of the first read. A part's buffer may be reused for the next part. */

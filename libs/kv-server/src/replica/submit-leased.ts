@@ -1,7 +1,6 @@
 /** Runs a write with a TTL whose client has asked for a lease (docs/decisions/046-renewals-in-memory.md). */
 import { type KeyLease, leasedDeadlineMs, type Store, type StoreCommand } from '@cluster/kv-store/v2'
 import type { ProposalCancellation } from '@cluster/replica/internal/parts'
-import { canAllMembersLease } from '../membership.ts'
 import { keyLeaseTerms } from './leases.ts'
 import type { ProposalResult, Replica } from './replica.ts'
 
@@ -27,8 +26,7 @@ export function submitLeased(
     ((command.kind === 'set' || command.kind === 'create') && !command.isDirectory)
   const isLeasable = isOfValue && ttlSeconds >= 1 && ttlSeconds <= leaseSecondsMax
   const propose = (): void => {
-    const isLeased = isLeasable && canAllMembersLease(store)
-    replica.propose(isLeased ? { ...command, deadlineMs: leasedDeadlineMs(ttlSeconds) } : command, settle, caller)
+    replica.propose(isLeasable ? { ...command, deadlineMs: leasedDeadlineMs(ttlSeconds) } : command, settle, caller)
   }
   const lease = findRenewedLease(store, command, ttlSeconds)
   const signal = caller !== undefined && 'aborted' in caller ? caller : undefined
@@ -55,7 +53,7 @@ export function submitLeased(
 function findRenewedLease(store: Store, command: StoreCommand, ttlSeconds: number): KeyLease | undefined {
   if (command.kind !== 'compare-and-swap' || !command.isRefresh) return undefined
   const lease = store.leaseOf(command.path)
-  if (lease?.ttlSeconds !== ttlSeconds || !canAllMembersLease(store)) return undefined
+  if (lease?.ttlSeconds !== ttlSeconds) return undefined
   const { index = lease.modifiedIndex, value } = command.compare
   return index === lease.modifiedIndex && (value === undefined || value === store.valueOf(command.path))
     ? lease

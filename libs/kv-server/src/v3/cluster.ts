@@ -8,7 +8,7 @@ import type {
   MembershipChange,
   ProposalFailure,
 } from '@cluster/replica/internal/parts'
-import { canAllMembersReadV3, deriveAddedMemberId, isManualLearner, type Member, readMembers } from '../membership.ts'
+import { deriveAddedMemberId, isManualLearner, type Member, readMembers } from '../membership.ts'
 import { parseMemberUrls } from '../v2/go-url.ts'
 import { Caller, type Service, toWireId, type V3Context } from './context.ts'
 import { toGrpcError } from './errors.ts'
@@ -37,11 +37,6 @@ export function createClusterService({ replica, header, linearize, authorizeWrit
     return list()
   }
 
-  /** Members of older releases do not know learners that wait for their promotion. */
-  const requireCapable = (): void => {
-    if (!canAllMembersReadV3(replica.store)) throw etcdError('notCapable')
-  }
-
   return {
     memberList: async ({ linearizable }) => {
       if (linearizable) await linearize()
@@ -51,7 +46,6 @@ export function createClusterService({ replica, header, linearize, authorizeWrit
       const peerUrls = parsePeerUrls(request.peerUrls)
       const id = deriveAddedMemberId(replica.store, peerUrls, replica.nowMs())
       if (request.isLearner) {
-        requireCapable()
         await linearize()
         const members = readMembers(replica.store)
         const isUrlTaken = members.some((member) => member.peerUrls.some((url) => peerUrls.includes(url)))
@@ -66,7 +60,6 @@ export function createClusterService({ replica, header, linearize, authorizeWrit
     memberUpdate: ({ id, peerUrls }, call) =>
       change({ kind: 'update', id: id.toString(16), peerUrls: parsePeerUrls(peerUrls) }, call),
     memberPromote: async ({ id }, call) => {
-      requireCapable()
       await linearize()
       return change({ kind: 'promote', id: id.toString(16) }, call)
     },

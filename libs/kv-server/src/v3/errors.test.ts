@@ -30,7 +30,6 @@ const failures: Record<MvccFailure['failure'], string> = {
   refounded: '14 unhealthy cluster',
   'too-many': '8 too many requests',
   'too-large': '3 request is too large',
-  'not-capable': '14 not capable',
   aborted: '1 request canceled',
   'not-encodable': '13 the request cannot be written to the log',
 }

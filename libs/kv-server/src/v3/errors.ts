@@ -29,7 +29,6 @@ const failures: Readonly<Record<Exclude<MvccFailure['failure'], 'aborted' | 'not
   refounded: 'unhealthy',
   'too-many': 'tooManyRequests',
   'too-large': 'requestTooLarge',
-  'not-capable': 'notCapable',
 }
 
 /** The error that a client gets for a request without a result. */

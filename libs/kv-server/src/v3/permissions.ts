@@ -79,7 +79,6 @@ export function permits(
     case 'compact':
       return covers(rights.WRITE, { key: '\0', rangeEnd: '\0' })
     case 'alarm':
-    case 'lease-expire':
       return false
     default:
       return request satisfies never

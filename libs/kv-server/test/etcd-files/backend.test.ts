@@ -50,7 +50,7 @@ const commands: MvccCommand[] = [
 ]
 function createStores(state = auth, applied = commands): StoresAtEntry {
   const stores = { store: createStore(), mvcc: createMvccStore(), index: 1000, term: 6 }
-  for (const command of applied) stores.mvcc.apply(command, { term: 1, timeMs: 0 })
+  for (const command of applied) stores.mvcc.apply(command, { timeMs: 0 })
   loadV3Auth(stores.store, state, 1)
   return stores
 }

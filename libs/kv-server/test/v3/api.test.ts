@@ -51,7 +51,7 @@ describe('KV', () => {
     })
     for (; !isDone; await nextTurn()) {
       put('k14300')
-      store.apply({ kind: 'compact', revision: store.revision }, { term: 1, timeMs: 0 })
+      store.apply({ kind: 'compact', revision: store.revision }, { timeMs: 0 })
     }
     expect((await overtaken).kvs).toHaveLength(4500)
   })
@@ -68,8 +68,7 @@ describe('KV', () => {
   ])("runs a client's %s a few in each turn, and another client's in between", async (_, ask) => {
     const { apiOf, put, store } = open()
     for (let index = 0; index < 2100; index += 1) put(`k${index}`)
-    for (let id = 1n; id < 600n; id += 1n)
-      store.apply({ kind: 'lease-grant', id, ttlSeconds: 9 }, { term: 1, timeMs: 0 })
+    for (let id = 1n; id < 600n; id += 1n) store.apply({ kind: 'lease-grant', id, ttlSeconds: 9 }, { timeMs: 0 })
     const greedy = apiOf({ kind: 'unix' })
     let doneCount = 0
     const flood = Array.from({ length: 12 }, () => ask(greedy).then(() => doneCount++))

@@ -5,7 +5,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { defaultV3Settings, messageBytesMaxOf, v3SettingsOf } from '../../src/v3/settings.ts'
 import { all, bytes, nextTurn, open } from './open-api.ts'
 
-const at = { term: 1, timeMs: 0 }
+const at = { timeMs: 0 }
 const [key, rangeEnd] = [bytes('a\xff'), bytes('b\x80')]
 const keys = { key: 'a\xff', rangeEnd: 'b\x80' }
 

@@ -40,7 +40,7 @@ it.each([3, 501])('TimeToLive lists all %i keys in the order of their bytes, and
   const { api, store } = open()
   await api.leaseGrant({ id: 1n, ttl: 60 })
   const keys = ['\xff', ...Array.from({ length: count - 1 }, (_, at) => `${at % 2 ? 'a' : 'B'}${at}`)]
-  for (const key of keys) store.apply({ kind: 'put', key, value: bytes(''), lease: 1n }, { term: 2, timeMs: 0 })
+  for (const key of keys) store.apply({ kind: 'put', key, value: bytes(''), lease: 1n }, { timeMs: 0 })
   expect((await api.leaseTimeToLive({ id: 1n, keys: true })).keys).toEqual(keys.map(bytes).sort(Buffer.compare))
   expect((await api.leaseTimeToLive({ id: 1n })).keys).toEqual([])
 })

@@ -121,7 +121,7 @@ function openMember(options: Partial<V3ApiOptions> = {}, replica = createMemoryR
     },
     replica,
   )
-  const at = { term: 2, timeMs: replica.nowMs() }
+  const at = { timeMs: replica.nowMs() }
   opened.store.apply({ kind: 'lease-grant', id: 1n, ttlSeconds: 60 }, at)
   opened.store.apply({ kind: 'put', key: 'a/1', value: bytes(''), lease: 1n }, at)
   opened.put('b')

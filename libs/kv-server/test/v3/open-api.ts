@@ -63,8 +63,7 @@ export function open(options: Partial<V3ApiOptions> = {}, replica = createMemory
     delaysMs,
     api: createEtcdApi(createLocalChannel(findHandler)),
     apiOf: (peer: HttpPeer) => createEtcdApi(createLocalChannel(findHandler, peer)),
-    put: (key: string, size = 1) =>
-      store.apply({ kind: 'put', key, value: new Uint8Array(size) }, { term: 1, timeMs: 0 }),
+    put: (key: string, size = 1) => store.apply({ kind: 'put', key, value: new Uint8Array(size) }, { timeMs: 0 }),
     fireTimers: (): void => {
       const due = [...timers]
       timers.clear()

@@ -1,8 +1,5 @@
-/** The file of `snapshot save`. The simulator restores clusters from it (tools/simulate, scenario `saved-snapshot`). */
-import { createHash } from 'node:crypto'
-import { describe, expect, it } from 'vitest'
+import { expect, it } from 'vitest'
 import { readSnapshot } from '../../src/backups.ts'
-import { dumpStore } from '../../src/dump.ts'
 import { readEtcdBackend } from '../../src/etcd-files/backend.ts'
 import { setCommand } from '../../src/replica/commands.ts'
 import { memoryFile } from '../memory-file.ts'
@@ -45,26 +42,5 @@ it("a saved snapshot has the exact bytes of a permission in etcd's buckets, also
   expect(auth.roles.get('r')).toEqual([{ permType: 'WRITE', key, rangeEnd }])
 })
 
-describe('a file in the first format, with a valid checksum,', () => {
-  const withDigest = (content: Buffer): Buffer =>
-    Buffer.concat([content, createHash('sha256').update(content).digest()])
-  const frame = (part: Uint8Array) => Buffer.concat([Buffer.of(0, 0, part.length >> 8, part.length & 255), part])
-  function encode(changes = {}): Buffer {
-    const { replica, put } = open()
-    put('a')
-    const { parts, ...head } = dumpStore(replica)
-    const frames = [bytes(JSON.stringify({ ...head, revision: 2, keys: 1, ...changes }))].map(frame)
-    return withDigest(
-      Buffer.concat([bytes('kvd snapshot 1\n'), ...frames, ...Array.from(parts, frame), Buffer.alloc(4)]),
-    )
-  }
-
-  it('is still read', () => expect(read(encode()).load().mvcc.stats.keys).toBe(1))
-
-  it.each<[string, () => Buffer, string]>([
-    ['is from a newer kvd', () => encode({ version: 999 }), 'saved by a newer kvd'],
-    ['has an invalid head', () => encode({ revision: -1 }), 'its head is invalid'],
-    ['ends within a part', () => withDigest(encode().subarray(0, 30)), 'a part is cut off'],
-    ['is no snapshot', () => withDigest(Buffer.alloc(8192, 1)), 'is not a snapshot of kvd or etcd'],
-  ])('is refused if it %s', (_, file, message) => expect(() => read(file()).load()).toThrow(message))
-})
+it('a file that is no snapshot is refused', () =>
+  expect(() => read(Buffer.alloc(8192, 1))).toThrow('is not a snapshot of kvd or etcd'))

@@ -1,10 +1,9 @@
 /** The rules of the unary services that the recorded scripts cannot reach on one small member. */
 import { type EtcdApi, type EtcdRequestInit, isEtcdError } from '@cluster/etcd-api'
 import { describe, expect, it, vi } from 'vitest'
-import { setCommand } from '../../src/replica/commands.ts'
 import { all, bytes, nextTurn, open, settle } from './open-api.ts'
 
-const at = { term: 1, timeMs: 0 }
+const at = { timeMs: 0 }
 const key = bytes('a')
 
 /** More keys than one page. They are written in descending order, from `k12099` to `k10000`. */
@@ -140,15 +139,6 @@ describe('MoveLeader', () => {
 })
 
 describe('Cluster', () => {
-  it.each<[string, (api: EtcdApi) => Promise<unknown>]>([
-    ['adds', (api) => api.memberAdd({ peerUrls: ['http://192.0.2.1:2380'], isLearner: true })],
-    ['promotes', (api) => api.memberPromote({ id: 1n })],
-  ])('%s no learner while a member runs a release without them', async (_, ask) => {
-    const { api, replica } = open()
-    replica.propose(setCommand('/0/members/b2/attributes', '{"name":"old"}'), () => undefined)
-    await expect(ask(api)).rejects.toThrow('not capable')
-  })
-
   it('refuses an invalid peer URL', () =>
     expect(open().api.memberAdd({ peerUrls: ['nothing'] })).rejects.toThrow('given member URLs are invalid'))
 

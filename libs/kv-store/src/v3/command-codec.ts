@@ -31,7 +31,6 @@ const kinds = [
   'lease-grant',
   'lease-revoke',
   'lease-renew',
-  'lease-expire',
   'alarm',
 ] as const satisfies readonly MvccCommand['kind'][]
 const alarmActions = ['activate', 'deactivate'] as const
@@ -100,8 +99,6 @@ function writeCommand(writer: ByteWriter, command: MvccCommand, codec: Latin1Cod
       return writeId(writer, command.id)
     case 'lease-renew':
       return writeList(writer, command.ids, (id) => writeId(writer, id))
-    case 'lease-expire':
-      return writer.varint(command.term)
     case 'alarm':
       return writeAlarm(writeChoice(writer, alarmActions, command.action), command.alarm)
     default:
@@ -208,8 +205,6 @@ function readCommand(reader: ByteReader, codec: Latin1Codec, depth: number): Mvc
       return { kind, id: reader.int64() }
     case 'lease-renew':
       return { kind, ids: readList(reader, () => reader.int64()) }
-    case 'lease-expire':
-      return { kind, term: reader.varint() }
     case 'alarm':
       return { kind, action: readChoice(reader, alarmActions), alarm: readAlarm(reader) }
     default:

@@ -79,11 +79,6 @@ export type MvccCommand =
   | { readonly kind: 'lease-grant'; readonly id: LeaseId; readonly ttlSeconds: number }
   | { readonly kind: 'lease-revoke'; readonly id: LeaseId }
   | { readonly kind: 'lease-renew'; readonly ids: readonly LeaseId[] }
-  /**
-   * Proposed by the leader of `term`, and ignored in any other term. The first one of a term gives every lease its full
-   * TTL again. Each later one revokes up to 1,000 leases that are due.
-   */
-  | { readonly kind: 'lease-expire'; readonly term: number }
   | { readonly kind: 'alarm'; readonly action: 'activate' | 'deactivate'; readonly alarm: Alarm }
 
 /** `revision` is the store's, also for a read of an older one. `count` ignores the limit and the filters. */
@@ -120,7 +115,6 @@ export type MvccResult =
   | { readonly kind: 'lease-revoke'; readonly revision: number }
   /** The granted TTL for each ID, or 0 if there is no such lease. */
   | { readonly kind: 'lease-renew'; readonly revision: number; readonly ttlsSeconds: readonly number[] }
-  | { readonly kind: 'lease-expire'; readonly revision: number }
   /** The alarm that is now active, or that was removed. Empty if there was none to remove. */
   | { readonly kind: 'alarm'; readonly revision: number; readonly alarms: readonly Alarm[] }
 

@@ -8,7 +8,7 @@ type Sorted = { readonly compacted: readonly Version[]; readonly leases: readonl
 
 export function pinHistory(state: State): PinnedHistory {
   const { table, revision, compactRevision, options } = state
-  const [reader, leases] = [{ compactRevision }, [...state.leases.byId.values()]]
+  const [reader, leases] = [{ compactRevision }, [...state.leases.values()]]
   state.readers.add(reader)
 
   function* sortAll(): Generator<void, Sorted> {

@@ -22,7 +22,7 @@ export const isMvccSnapshotPart = (part: Uint8Array): boolean => part[0] === mvc
 
 export function* writeSnapshot(state: State): Generator<Uint8Array, void> {
   const { revision, compactRevision, alarms, leases, options } = state
-  if (revision === 1 && compactRevision === -1 && alarms.length === 0 && leases.byId.size === 0) return
+  if (revision === 1 && compactRevision === -1 && alarms.length === 0 && leases.size === 0) return
   let sequence = 0
   const begin = (bytes: Uint8Array) => new ByteWriter(bytes, 0).byte(mvccTag).byte(formatVersion).varint(sequence++)
   let writer = begin(new Uint8Array(options.partBytes + 2 * recordBytesMax))
@@ -36,9 +36,9 @@ export function* writeSnapshot(state: State): Generator<Uint8Array, void> {
   state.readers.add(reader)
   try {
     writer.byte(recordTag.header).varint(revision)
-    writer.varint(compactRevision + 1).varint(leases.byId.size === 0 ? 0 : leases.term)
+    writer.varint(compactRevision + 1)
     // Deadlines change, so they are copied before the first part is returned.
-    const held = [...leases.byId.values()]
+    const held = [...leases.values()]
     const deadlinesMs = held.map(({ deadlineMs }) => deadlineMs)
     for (const alarm of alarms) {
       if (isFull(0)) yield* nextPart(0)
@@ -153,13 +153,12 @@ export class SnapshotReader {
     if (tag === recordTag.header) {
       this.#revision = reader.varint()
       state.compactRevision = reader.varint() - 1
-      state.leases.term = reader.varint()
       check(state.compactRevision <= this.#revision, 'it is compacted beyond its revision')
     } else if (tag === recordTag.alarm) state.alarms = [...state.alarms, readAlarm(reader)]
     else if (tag === recordTag.lease) {
       const [id, ttlSeconds, deadlineMs] = [reader.int64(), reader.varint(), reader.varint()]
       checkLease(state, id, ttlSeconds)
-      state.leases.add(id, ttlSeconds, deadlineMs)
+      state.addLease(id, ttlSeconds, deadlineMs)
     } else if (tag === recordTag.keyValue) this.#addVersion(reader.lengthPrefixed())
   }
 
@@ -183,7 +182,7 @@ export function loadContent(state: State, { compactRevision, leases, versions }:
   check(compactRevision <= revisionMax, 'its compacted revision is invalid')
   for (const { id, ttlSeconds } of leases) {
     checkLease(state, id, ttlSeconds)
-    state.leases.add(id, Math.max(ttlSeconds, 1), 0)
+    state.addLease(id, Math.max(ttlSeconds, 1), 0)
   }
   for (const { key, ...fields } of versions) {
     checkVersion(key, fields, revisionMax)
@@ -198,7 +197,7 @@ export function loadContent(state: State, { compactRevision, leases, versions }:
 const revisionMax = 2 ** 52
 
 const checkLease = ({ leases }: State, id: bigint, ttlSeconds: number): void =>
-  check(id !== 0n && !leases.byId.has(id) && ttlSeconds <= mvccLimits.leaseTtlSecondsMax, 'a lease is invalid')
+  check(id !== 0n && !leases.has(id) && ttlSeconds <= mvccLimits.leaseTtlSecondsMax, 'a lease is invalid')
 
 function checkVersion(key: ByteString, fields: KeyValueFields, revision: number): void {
   const { createRevision, modRevision, version, lease } = fields

@@ -3,11 +3,10 @@
  * `compactRevision`. `reclaim` frees the memory later, and no result depends on how far it has come.
  */
 import type { ByteString, Latin1Codec } from '@cluster/prelude'
-import type { Alarm, KeyRange } from './command.ts'
+import type { Alarm, KeyRange, LeaseId } from './command.ts'
 import { KeyIndex, type KeyVisitor } from './key-index.ts'
 import { endOf } from './key-range.ts'
 import { fieldsOf, type KeyValueFields, keyOf, noBytes } from './key-value.ts'
-import { Leases } from './leases.ts'
 import { PagedWords } from './paged-words.ts'
 import { type Version, VersionTable } from './version-table.ts'
 
@@ -18,11 +17,18 @@ export type StateOptions = {
   readonly partBytes: number
 }
 
+type HeldLease = {
+  readonly id: LeaseId
+  readonly ttlSeconds: number
+  readonly keys: Set<ByteString>
+  deadlineMs: number
+}
+
 export class State {
   readonly options: StateOptions
   readonly table: VersionTable
   readonly index: KeyIndex
-  readonly leases = new Leases()
+  readonly leases = new Map<LeaseId, HeldLease>()
   /** The snapshots and hashes that are being read. Each needs the history from its `compactRevision` on. */
   readonly readers = new Set<{ readonly compactRevision: number }>()
   alarms: readonly Alarm[] = []
@@ -41,6 +47,10 @@ export class State {
     this.options = options
     this.table = new VersionTable(options.codec)
     this.index = new KeyIndex(this.table, options.nodeKeysMax)
+  }
+
+  addLease(id: LeaseId, ttlSeconds: number, deadlineMs: number): void {
+    this.leases.set(id, { id, ttlSeconds, keys: new Set(), deadlineMs })
   }
 
   /** The current version of a key; 0 if it does not exist. */
@@ -81,10 +91,10 @@ export class State {
     const previous = this.index.get(key)
     const version = this.table.add(key, fields, previous)
     this.index.set(key, version)
-    const { byId } = this.leases
-    if (byId.size > 0) {
-      byId.get(this.fieldsOf(previous).lease)?.keys.delete(key)
-      byId.get(fields.lease)?.keys.add(key)
+    const { leases } = this
+    if (leases.size > 0) {
+      leases.get(this.fieldsOf(previous).lease)?.keys.delete(key)
+      leases.get(fields.lease)?.keys.add(key)
     }
     return version
   }

@@ -12,14 +12,14 @@ import type {
 } from './command.ts'
 import type { EncodedKeyValue, KeyValue } from './key-value.ts'
 
-/** The Raft term of a command's entry, and the cluster time at which it was proposed. */
-export type CommandTermAndTime = { readonly term: number; readonly timeMs: number }
+/** The cluster time at which a command was proposed. */
+export type CommandTime = { readonly timeMs: number }
 
 /** A lease and its keys, in no particular order. Both change as commands are applied. */
 export type Lease = {
   readonly id: LeaseId
   readonly ttlSeconds: number
-  /** In cluster time. The lease ends with the first `lease-expire` after it. */
+  /** In cluster time. The store ends no lease by itself: the leader proposes `lease-revoke`. */
   readonly deadlineMs: number
   readonly keys: ReadonlySet<ByteString>
 }
@@ -120,7 +120,7 @@ export interface MvccStore {
   /** Counts the slow watchers, so it is not for every request. */
   readonly stats: MvccStats
   /** Applies a command that `validateCommand` has accepted. Never throws. */
-  apply<Command extends MvccCommand>(command: Command, at: CommandTermAndTime): MvccOutcome<Command>
+  apply<Command extends MvccCommand>(command: Command, at: CommandTime): MvccOutcome<Command>
   /** Answers a valid request for which `isReadOnly` holds. To read a large range in slices, page it at one `revision`. */
   read<Request extends RangeRequest | TxnRequest>(request: Request): MvccOutcome<Request>
   /**
@@ -128,8 +128,6 @@ export interface MvccStore {
    * the `take`. A watcher that starts in the past is not synced at first, and is not woken for that.
    */
   watch(request: WatchRequest, wake: () => void): MvccWatcher
-  /** When the leader of `term` should propose `lease-expire`; undefined without leases. */
-  nextDeadlineMs(term: number): number | undefined
   /**
    * Frees a slice of the memory that compaction has made unreachable. Returns `'blocked'` while an older snapshot or hash
    * is being read.

@@ -2,11 +2,10 @@
 import type { Latin1Codec } from '@cluster/prelude'
 import { portableLatin1Codec } from '@cluster/prelude/internal'
 import { type Alarm, type LeaseId, type MvccCommand, type MvccErrorCode, type MvccOutcome, refuse } from './command.ts'
-import { deadlineOf } from './leases.ts'
 import { pinHistory } from './pinned-history.ts'
 import { hashHistory, loadContent, SnapshotReader, writeSnapshot } from './snapshot.ts'
 import { State } from './state.ts'
-import type { CommandTermAndTime, MvccStore } from './store-port.ts'
+import type { CommandTime, MvccStore } from './store-port.ts'
 import { checkRevision, runOperation } from './txn.ts'
 import { growthBytesOf, isReadOnly, leaseBytes } from './validate.ts'
 import { WatcherHub } from './watcher-hub.ts'
@@ -22,9 +21,6 @@ export type MvccStoreOptions = {
   /** The size of a snapshot's parts, on which their bytes depend. Default 256 KiB. */
   readonly partBytes?: number | undefined
 }
-
-/** One `lease-expire` ends at most this many leases, and no further one after this many keys. */
-const expiryBatch = { leasesMax: 1000, keysMax: 10_000 } as const
 
 /** Creates an empty store at revision 1. */
 export function createMvccStore({
@@ -48,10 +44,10 @@ export function createMvccStore({
       return state.alarms
     },
     get leases() {
-      return state.leases.byId
+      return state.leases
     },
     get sizeInUseBytes() {
-      return state.table.sizeInUseBytes + state.leases.byId.size * leaseBytes
+      return state.table.sizeInUseBytes + state.leases.size * leaseBytes
     },
     get stats() {
       const { index, table } = state
@@ -65,11 +61,6 @@ export function createMvccStore({
     },
     read: (request) => runOperation(state, request) as MvccOutcome<typeof request>,
     watch: (request, wake) => hub.watch(request, wake),
-    nextDeadlineMs: (term) => {
-      const { first } = state.leases
-      if (first === undefined || hasAlarm(state, 'corrupt')) return undefined
-      return term > state.leases.term ? 0 : first.deadlineMs
-    },
     reclaim: () => state.reclaim(),
     *hash(revision) {
       const { compactRevision } = state
@@ -122,7 +113,7 @@ function checkAlarms(state: State, command: MvccCommand): MvccErrorCode | undefi
 
 const hasAlarm = (state: State, type: Alarm['type']): boolean => state.alarms.some((alarm) => alarm.type === type)
 
-function apply(state: State, hub: WatcherHub, command: MvccCommand, at: CommandTermAndTime): MvccOutcome {
+function apply(state: State, hub: WatcherHub, command: MvccCommand, at: CommandTime): MvccOutcome {
   const { leases } = state
   switch (command.kind) {
     case 'range':
@@ -139,25 +130,22 @@ function apply(state: State, hub: WatcherHub, command: MvccCommand, at: CommandT
       return { kind: command.kind, revision: state.revision }
     case 'lease-grant': {
       if (command.id === 0n) return refuse('lease-not-found')
-      if (leases.byId.has(command.id)) return refuse('lease-exists')
-      if (leases.byId.size === 0) leases.term = at.term
+      if (leases.has(command.id)) return refuse('lease-exists')
       const ttlSeconds = Math.max(command.ttlSeconds, 1)
-      leases.add(command.id, ttlSeconds, deadlineOf(ttlSeconds, at.timeMs))
+      state.addLease(command.id, ttlSeconds, deadlineOf(ttlSeconds, at.timeMs))
       return { kind: command.kind, revision: state.revision }
     }
     case 'lease-revoke':
       return revoke(state, command.id) ? { kind: command.kind, revision: state.revision } : refuse('lease-not-found')
     case 'lease-renew': {
       const ttlsSeconds = command.ids.map((id) => {
-        const lease = leases.byId.get(id)
-        if (lease !== undefined) leases.renew(lease, at.timeMs)
+        const lease = leases.get(id)
+        // A delayed entry never shortens a lease.
+        if (lease !== undefined) lease.deadlineMs = Math.max(lease.deadlineMs, deadlineOf(lease.ttlSeconds, at.timeMs))
         return lease?.ttlSeconds ?? 0
       })
       return { kind: command.kind, revision: state.revision, ttlsSeconds }
     }
-    case 'lease-expire':
-      if (command.term === at.term) expire(state, at)
-      return { kind: command.kind, revision: state.revision }
     case 'alarm': {
       const { action, alarm } = command
       const isOther = ({ memberId, type }: Alarm): boolean => memberId !== alarm.memberId || type !== alarm.type
@@ -171,27 +159,14 @@ function apply(state: State, hub: WatcherHub, command: MvccCommand, at: CommandT
   }
 }
 
+const deadlineOf = (ttlSeconds: number, timeMs: number): number => Math.ceil(timeMs) + ttlSeconds * 1000
+
 /** Ends a lease, and deletes its keys in one revision. Returns false if there is no such lease. */
 function revoke(state: State, id: LeaseId): boolean {
-  const lease = state.leases.byId.get(id)
+  const lease = state.leases.get(id)
   if (lease === undefined) return false
-  state.leases.remove(lease)
+  state.leases.delete(id)
   const revision = state.revision + 1
   for (const key of [...lease.keys].sort()) state.delete(key, revision)
   return true
-}
-
-function expire(state: State, { term, timeMs }: CommandTermAndTime): void {
-  const { leases } = state
-  if (term > leases.term) {
-    // No client could renew its lease while the cluster had no leader.
-    leases.term = term
-    for (const lease of leases.byId.values()) leases.renew(lease, timeMs)
-    return
-  }
-  const historyEndMax = state.historyEnd + expiryBatch.keysMax
-  for (let count = 0; count < expiryBatch.leasesMax && state.historyEnd < historyEndMax; count++) {
-    if (leases.first === undefined || leases.first.deadlineMs > timeMs) return
-    revoke(state, leases.first.id)
-  }
 }

@@ -135,7 +135,7 @@ function checkChosen(state: State, chosen: readonly Single[]): MvccErrorCode | u
 }
 
 const checkLease = (state: State, { lease }: PutRequest): MvccErrorCode | undefined =>
-  !lease || state.leases.byId.has(lease) ? undefined : 'lease-not-found'
+  !lease || state.leases.has(lease) ? undefined : 'lease-not-found'
 
 const checkExists = (state: State, put: PutRequest): MvccErrorCode | undefined =>
   (put.ignoreValue || put.ignoreLease) && state.get(put.key) === 0 ? 'key-not-found' : undefined

@@ -10,7 +10,7 @@ import {
   type TxnRequest,
 } from '../../src/v3.ts'
 
-export const at = { term: 1, timeMs: 0 }
+export const at = { timeMs: 0 }
 export const all = prefixRange('')
 
 export const put = (key: string, more: Partial<PutRequest> = {}): PutRequest => ({

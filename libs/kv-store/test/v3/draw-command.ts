@@ -65,7 +65,6 @@ export function createDraws(seed: number, store: Pick<MvccStore, 'revision' | 'c
       { kind: 'lease-grant', id: lease(), ttlSeconds: 3 },
       { kind: 'lease-revoke', id: lease() },
       { kind: 'lease-renew', ids: some(3, lease) },
-      { kind: 'lease-expire', term: 1 },
     ])
   }
   const command = (): MvccCommand => {

@@ -52,9 +52,8 @@ describe('a command', () => {
     [grant(7n, 300), '05 07 ac02'],
     [{ kind: 'lease-revoke', id: 7n }, '06 07'],
     [{ kind: 'lease-renew', ids: [7n, 8n] }, '07 02 07 08'],
-    [{ kind: 'lease-expire', term: 7 }, '08 07'],
-    [{ kind: 'alarm', action: 'activate', alarm: { memberId: '1f', type: 'corrupt' } }, '09 00 1f 01'],
-    [{ kind: 'alarm', action: 'deactivate', alarm: { memberId: '0', type: 'no-space' } }, '09 01 00 00'],
+    [{ kind: 'alarm', action: 'activate', alarm: { memberId: '1f', type: 'corrupt' } }, '08 00 1f 01'],
+    [{ kind: 'alarm', action: 'deactivate', alarm: { memberId: '0', type: 'no-space' } }, '08 01 00 00'],
   ])('has the documented bytes (%#)', (command, bytes) => expect(hex(encode(command))).toBe(packed('8301', bytes)))
 
   const fields = <Shape>(model: { [Name in keyof Shape]: fc.Arbitrary<Shape[Name]> }) =>
@@ -99,7 +98,6 @@ describe('a command', () => {
     grant: fields({ kind: one('lease-grant'), id, ttlSeconds: number }),
     revoke: fields({ kind: one('lease-revoke'), id }),
     renew: fields({ kind: one('lease-renew'), ids: fc.oneof(fc.array(id), fc.constant(Array(200).fill(-1n))) }),
-    expire: fields({ kind: one('lease-expire'), term: fc.maxSafeNat() }),
     alarm: fields({
       kind: one('alarm'),
       action: one('activate', 'deactivate'),
@@ -139,7 +137,7 @@ describe('a snapshot', () => {
   ]
   const records = packed(
     '8301 00',
-    '01 06 06 03',
+    '01 06 06',
     '02 02 00 02 01 01',
     '03 09 01 e907 03 08 02 d10f',
     ...versions.map((one) => `04 ${hex(Uint8Array.of(packed(one).length / 2))} ${one}`),
@@ -147,7 +145,7 @@ describe('a snapshot', () => {
   )
   function createFull(): MvccStore {
     const store = createMvccStore()
-    for (const lease of [grant(9n, 1), grant(8n, 2)]) store.apply(lease, { term: 3, timeMs: 1 })
+    for (const lease of [grant(9n, 1), grant(8n, 2)]) store.apply(lease, { timeMs: 1 })
     applyAll(store, put('b'), put('a', { lease: 9n }), put('c'), del('c'), compact(5), put('b'))
     return applyAll(store, alarm('2', 'no-space'), alarm('1', 'corrupt'))
   }
@@ -186,7 +184,7 @@ describe('a snapshot', () => {
     applyAll(store, put('a'), ...ids.map((id) => alarm((2n ** 63n + id).toString(16), 'no-space')))
     const expected = partsOf(store).map(hex)
     const parts = Array.from(store.snapshot(), (part, index) => {
-      store.apply({ kind: 'lease-renew', ids }, { term: 1, timeMs: 1000 })
+      store.apply({ kind: 'lease-renew', ids }, { timeMs: 1000 })
       applyAll(store, { kind: 'lease-revoke', id: BigInt(40 - index) }, del('a'), alarm('1', 'no-space'))
       return part.slice()
     })
@@ -194,11 +192,6 @@ describe('a snapshot', () => {
     const { leases, alarms } = restore(createMvccStore(), parts)
     expect([leases.size, alarms.length]).toEqual([40, 40])
   })
-
-  it('does not depend on the term of leases that have ended', () =>
-    expect(partsOf(storeAfter(grant(1n), { kind: 'lease-revoke', id: 1n }, put('a')))).toEqual(
-      partsOf(storeAfter(put('a'))),
-    ))
 })
 
 it('a KeyValue keeps numbers of full width, also without its value', () => {

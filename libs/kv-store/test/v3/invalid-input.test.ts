@@ -4,7 +4,7 @@ import { mvccTag } from '../../src/v3/command-codec.ts'
 import { createMvccStore, decodeCommand, type KeyValue, type MvccCommand } from '../../src/v3.ts'
 import { encode, partsOf, restore } from './support.ts'
 
-const at = { term: 1, timeMs: 0 }
+const at = { timeMs: 0 }
 
 describe('a snapshot', () => {
   // The records of docs/formats/mvcc.md, with numbers below 128.

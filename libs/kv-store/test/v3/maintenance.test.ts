@@ -1,9 +1,8 @@
-/** Alarms, the expiry of leases, and hashes. */
+/** Alarms, leases, and hashes. */
 import { describe, expect, it } from 'vitest'
-import { type Alarm, createMvccStore, type MvccCommand, type MvccStore } from '../../src/v3.ts'
-import { applyAll, at, compact, del, get, grant, put, storeAfter, txn } from './commands.ts'
-import { createDraws } from './draw-command.ts'
-import { finish, partsOf, reclaimAll, restore } from './support.ts'
+import { type Alarm, createMvccStore, type MvccCommand } from '../../src/v3.ts'
+import { at, compact, del, get, grant, put, storeAfter, txn } from './commands.ts'
+import { finish, reclaimAll } from './support.ts'
 
 const corrupt: Alarm = { memberId: '1', type: 'corrupt' }
 
@@ -19,23 +18,11 @@ it('disarming an alarm leaves those of other members and types', () => {
   expect(store.alarms).toEqual(others)
 })
 
-it('during the alarm CORRUPT a lease can be renewed, and is not due', () => {
+it('during the alarm CORRUPT a lease can be renewed', () => {
   const store = createMvccStore()
   store.apply({ kind: 'lease-grant', id: 1n, ttlSeconds: 5 }, at)
   store.apply({ kind: 'alarm', action: 'activate', alarm: corrupt }, at)
   expect(store.apply({ kind: 'lease-renew', ids: [1n] }, at)).toMatchObject({ ttlsSeconds: [5] })
-  expect(store.nextDeadlineMs(at.term)).toBeUndefined()
-})
-
-it('leases expire in the order of their deadlines, whatever the order of their grants', () => {
-  const store = createMvccStore()
-  const ttls = [1, 9, 2, 10, 11, 3, 8, 5, 7, 4, 6]
-  for (const ttlSeconds of ttls) store.apply({ kind: 'lease-grant', id: BigInt(ttlSeconds), ttlSeconds }, at)
-  const left = ttls.map((_, index) => {
-    store.apply({ kind: 'lease-expire', term: 1 }, { term: 1, timeMs: 1000 * (index + 1) })
-    return store.leases.size
-  })
-  expect(left).toEqual([10, 9, 8, 7, 6, 5, 4, 3, 2, 1, 0])
 })
 
 it('a hash is computed in slices, and is not changed by a compaction between them', () => {
@@ -60,7 +47,6 @@ it.each<[string, MvccCommand, 'neither' | 'corrupt' | 'both']>([
   ['a delete in the branch that does not run', txn([get('a')], [del('a')]), 'corrupt'],
   ['a compaction', compact(1), 'corrupt'],
   ['a revocation', { kind: 'lease-revoke', id: 1n }, 'corrupt'],
-  ['an expiry', { kind: 'lease-expire', term: 1 }, 'corrupt'],
   ['a put without a value', put('a', { value: new Uint8Array() }), 'both'],
   ['a put in the branch that does not run', txn([del('a')], [put('a')]), 'both'],
   ['a grant', grant(2n), 'both'],
@@ -76,10 +62,6 @@ it.each<[string, MvccCommand, 'neither' | 'corrupt' | 'both']>([
 })
 
 describe('a lease', () => {
-  const expireAt = (store: MvccStore, timeMs: number, term = 1) =>
-    store.apply({ kind: 'lease-expire', term }, { term, timeMs })
-  const ids = (count: number): bigint[] => Array.from({ length: count }, (_, index) => BigInt(index + 1))
-
   it('needs an ID, lasts at least a second, and keeps its terms if its ID is granted again', () => {
     const store = storeAfter(grant(1n, -5), put('a', { lease: 1n }))
     const outcomes = [grant(0n), grant(1n, 9)].map((command) => store.apply(command, at))
@@ -87,24 +69,13 @@ describe('a lease', () => {
     expect([...store.leases.values()]).toMatchObject([{ ttlSeconds: 1, deadlineMs: 1000, keys: new Set(['a']) }])
   })
 
-  it('ends at its deadline, which is rounded up, and also during the alarm NOSPACE', () => {
+  it('has a deadline that is rounded up', () => {
     const store = createMvccStore()
-    store.apply(grant(1n, 1), { term: 1, timeMs: 0.25 })
-    store.apply({ kind: 'alarm', action: 'activate', alarm: { memberId: '1', type: 'no-space' } }, at)
-    expireAt(store, 1000.5)
-    expect(store.nextDeadlineMs(1)).toBe(1001)
-    expireAt(store, 1001)
-    expect(store.leases.size).toBe(0)
+    store.apply(grant(1n, 1), { timeMs: 0.25 })
+    expect(store.leases.get(1n)?.deadlineMs).toBe(1001)
   })
 
-  it("gets its TTL from a new leader, also if that leader's first entry is another grant", () => {
-    const store = storeAfter(grant(1n))
-    store.apply(grant(2n, 1), { term: 2, timeMs: 60_000 })
-    expireAt(store, 62_000, 2)
-    expect(Array.from(store.leases.values(), ({ deadlineMs }) => deadlineMs)).toEqual([67_000, 63_000])
-  })
-
-  it('that is imported has its keys, and gets its TTL from the first leader', () => {
+  it('that is imported has its keys, and gets its deadline from its first renewal', () => {
     const store = createMvccStore()
     const version = { key: 'a', createRevision: 2, modRevision: 2, version: 1, value: new Uint8Array(), lease: 1n }
     const leases = [
@@ -112,50 +83,12 @@ describe('a lease', () => {
       { id: 2n, ttlSeconds: 0 },
     ]
     store.load({ compactRevision: 7, leases, versions: [version] })
-    expect([store.revision, store.nextDeadlineMs(1), ...store.leases.values()]).toMatchObject([
+    expect([store.revision, ...store.leases.values()]).toMatchObject([
       7,
-      0,
       { ttlSeconds: 9e9, deadlineMs: 0, keys: new Set(['a']) },
       { ttlSeconds: 1, deadlineMs: 0 },
     ])
-    expireAt(store, 5000)
-    expect([store.leases.size, store.nextDeadlineMs(1)]).toEqual([2, 6000])
-  })
-
-  it('with the deadline of others ends in the order of the IDs, in a revision of its own', () => {
-    const order = [3n, -1n, 10n, 2n]
-    const store = storeAfter(...order.map((id) => grant(id)), txn(order.map((id) => put(`${id}`, { lease: id }))))
-    const watchers = order.map((id) => store.watch({ key: `${id}` }, () => undefined))
-    expireAt(store, 5000)
-    expect(watchers.map((one) => one.take())).toMatchObject(
-      [5, 3, 6, 4].map((revision) => ({ events: [{ revision }] })),
-    )
-  })
-
-  it('is due first if it has the earliest deadline, through any grants, renewals, revocations and snapshots', () => {
-    let store = createMvccStore()
-    const { below, chance } = createDraws(1, store)
-    for (let timeMs = 0; timeMs < 30_000; timeMs += 10) {
-      const id = BigInt(1 + below(100))
-      const other: MvccCommand = chance(0.5) ? { kind: 'lease-revoke', id } : { kind: 'lease-renew', ids: [id] }
-      store.apply(chance(0.5) ? grant(id, 1 + below(4)) : other, { term: 1, timeMs })
-      expireAt(store, timeMs)
-      if (chance(0.002)) store = restore(createMvccStore(), partsOf(store))
-      const earliestMs = Math.min(...Array.from(store.leases.values(), ({ deadlineMs }) => deadlineMs))
-      expect(store.nextDeadlineMs(1) ?? Number.POSITIVE_INFINITY).toBe(earliestMs)
-    }
-  })
-
-  it('is left to the next expiry after 1,000 others', () => {
-    const store = storeAfter(...ids(1002).map((id) => grant(id)))
-    expireAt(store, 5000)
-    expect([...store.leases.keys()]).toEqual([1001n, 1002n])
-  })
-
-  it('is left to the next expiry after 10,000 keys', () => {
-    const store = storeAfter(...ids(3).map((id) => grant(id)), put('a', { lease: 2n }))
-    applyAll(store, txn(ids(9999).map((key) => put(`${key}`, { lease: 1n }))))
-    expireAt(store, 5000)
-    expect([...store.leases.keys()]).toEqual([3n])
+    store.apply({ kind: 'lease-renew', ids: [2n] }, { timeMs: 5000 })
+    expect(store.leases.get(2n)?.deadlineMs).toBe(6000)
   })
 })

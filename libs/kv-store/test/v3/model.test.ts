@@ -57,7 +57,7 @@ function run(seed: number): void {
   let reading: { readonly rest: Iterator<Uint8Array>; readonly expected: Uint8Array[] } | undefined
   let missesLeft = 0
   for (let timeMs = 0; timeMs < 30_000; timeMs += 100) {
-    const [command, at] = [draw(), { term: 1, timeMs }]
+    const [command, at] = [draw(), { timeMs }]
     const expected = render(model.apply(command, timeMs))
     expect(render(leader.apply(command, at))).toBe(expected)
     if (missesLeft === 0) expect(render(follower.apply(throughLog(command), at))).toBe(expected)
@@ -87,8 +87,8 @@ function run(seed: number): void {
   }
   expect(finish(leader.hash(0))).toEqual(finish(restore(follower, partsOf(leader)).hash(0)))
   // Once no deletion is left in the history, a store holds exactly what its snapshot holds.
-  leader.apply({ kind: 'put', key: 'last', value: Uint8Array.of(1) }, { term: 1, timeMs: 0 })
-  leader.apply({ kind: 'compact', revision: leader.revision }, { term: 1, timeMs: 0 })
+  leader.apply({ kind: 'put', key: 'last', value: Uint8Array.of(1) }, { timeMs: 0 })
+  leader.apply({ kind: 'compact', revision: leader.revision }, { timeMs: 0 })
   reclaimAll(leader)
   expect(leader.sizeInUseBytes).toBe(restore(follower, partsOf(leader)).sizeInUseBytes)
 }

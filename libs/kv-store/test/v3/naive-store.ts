@@ -51,7 +51,7 @@ export class NaiveStore {
       .map((event) => (request.prevKv ? event : { ...event, prevKv: undefined }))
   }
 
-  /** For one term, and without alarms. */
+  /** Without alarms. */
   apply(command: MvccCommand, timeMs: number): object {
     const done = (more = {}) => ({ kind: command.kind, revision: this.revision, ...more })
     switch (command.kind) {
@@ -70,12 +70,6 @@ export class NaiveStore {
         for (const [id, lease] of this.leases)
           if (command.ids.includes(id)) lease.deadlineMs = timeMs + 1000 * lease.ttlSeconds
         return done({ ttlsSeconds: command.ids.map((id) => this.leases.get(id)?.ttlSeconds ?? 0) })
-      case 'lease-expire': {
-        const due = [...this.leases].filter(([, { deadlineMs }]) => deadlineMs <= timeMs)
-        due.sort(([one, first], [other, second]) => first.deadlineMs - second.deadlineMs || order(one, other))
-        for (const [id] of due) this.#revoke(id)
-        return done()
-      }
       case 'alarm':
         throw new Error('the model has no alarms')
       default: {

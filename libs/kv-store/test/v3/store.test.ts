@@ -164,15 +164,6 @@ describe('a large store', () => {
 describe('leases', () => {
   const leased = () => storeAfter({ kind: 'lease-grant', id: 1n, ttlSeconds: 10 }, put('a', { lease: 1n }))
 
-  it('get their full TTL again from a new leader, which asks for that at once', () => {
-    const store = leased()
-    expect([store.nextDeadlineMs(1), store.nextDeadlineMs(2)]).toEqual([10_000, 0])
-    store.apply({ kind: 'lease-expire', term: 2 }, { term: 2, timeMs: 60_000 })
-    expect([store.stats.keys, restore(createMvccStore(), partsOf(store)).nextDeadlineMs(2)]).toEqual([1, 70_000])
-    store.apply({ kind: 'lease-expire', term: 2 }, { term: 2, timeMs: 70_000 })
-    expect([store.stats.keys, store.nextDeadlineMs(2)]).toEqual([0, undefined])
-  })
-
   it.each([
     [-1n, 'greater'],
     [0n, 'equal'],
@@ -185,10 +176,9 @@ describe('leases', () => {
     expect(store.read({ ...txn([]), compare })).toMatchObject({ succeeded: true })
   })
 
-  it("ignore a former leader's expiry, and a renewal that was delayed", () => {
+  it('ignore a renewal that was delayed', () => {
     const store = leased()
-    store.apply({ kind: 'lease-expire', term: 1 }, { term: 2, timeMs: 60_000 })
-    for (const timeMs of [5000, 1000]) store.apply({ kind: 'lease-renew', ids: [1n] }, { term: 2, timeMs })
+    for (const timeMs of [5000, 1000]) store.apply({ kind: 'lease-renew', ids: [1n] }, { timeMs })
     expect(store.leases.get(1n)?.deadlineMs).toBe(15_000)
   })
 })

@@ -46,7 +46,6 @@ export function planAdmission(
     return refuse(isUnready ? { kind: 'members-not-ready', failures, isMember } : { kind: 'not-admitted', failures })
   }
   const obtain: readonly Step[] = admission.kind === 'granted' ? [] : [{ kind: 'obtain-certificate', application }]
-  if (admission.kind === 'unknown') return { kind: 'steps', steps: obtain }
   const entering = role === 'agent' ? ok([]) : enterStore(machine, admission, role === 'new-member')
   if (!entering.ok) return refuse(entering.error)
   const changes = [...entering.value, ...configure(machine, admission, role, settings)]

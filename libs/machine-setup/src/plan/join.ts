@@ -70,13 +70,8 @@ function planEntry(
   check: NonNullable<Facts['check']>,
   localAddress: string | undefined,
 ): Plan {
-  const { machine } = facts
-  const { address, members, skewMs } = check
-  // Without a preview, the check tells everything but an ID that the token hands over.
-  const admission =
-    facts.admission?.kind === 'unknown'
-      ? ({ kind: 'foreseen', machine: machine.id, address, members } as const)
-      : facts.admission
+  const { machine, admission } = facts
+  const { address, skewMs } = check
   const notices: readonly Notice[] = [
     ...(skewMs > skewMsMax ? [{ kind: 'clock-skew', skewMs } as const] : []),
     ...(hasJoined(machine) && isCaRetired(machine, token.fingerprints) ? [{ kind: 'retired-ca' } as const] : []),

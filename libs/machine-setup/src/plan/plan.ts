@@ -7,8 +7,7 @@ import type { Goal, Step } from '../step.ts'
 export type Procedure = {
   readonly kind: 'steps'
   readonly steps: readonly Step[]
-  /** Absent if the rest depends on the last step, because a member of an earlier version gives no preview. */
-  readonly outcome?: Outcome
+  readonly outcome: Outcome
   /** Warnings to show before the first step. */
   readonly notices?: readonly Notice[]
   readonly confirmation?: Confirmation

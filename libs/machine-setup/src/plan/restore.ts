@@ -49,7 +49,6 @@ export function planRestore(request: RequestOf<'restore'>, facts: Facts): Plan {
   const replaces = vacant.map((one) => one.machine)
   return {
     kind: 'steps',
-    notices: backup.hasMac ? [] : [{ kind: 'backup-without-mac' }],
     confirmation: {
       kind: 'restore',
       createdAtMs,

@@ -62,7 +62,7 @@ const listed = (name: string, host: number, isUp = true): JoinMember => ({
 })
 /** The cluster has these members, and sees this machine at `address`. */
 const cluster = (members: JoinMember[], address = '10.0.0.1') => ({
-  check: { address, members, blocked: [], nowMs: 0, skewMs: 0 },
+  check: { address, members, blocked: [], nowMs: 0, skewMs: 0, caHistory: [] },
   admission: { kind: 'foreseen', machine: own, address, members } as const,
 })
 const token = { url: at(2, 2381), fingerprints: ['ca'], secret: 'store-secret', role: 'member' } as const
@@ -76,7 +76,7 @@ const formerMembers = [
 function backupOf(changes: Partial<ClusterBackup> = {}, fingerprints = ['ca']): Pick<Answers, 'backup'> {
   const keyring = { authorities: fingerprints.map((fingerprint) => ({ certificate: { fingerprint } })) }
   // A plan reads neither keys nor the store.
-  const backup = { hasMac: true, createdAtMs: 0, members: formerMembers, keyring, ...changes } as ClusterBackup
+  const backup = { createdAtMs: 0, members: formerMembers, keyring, ...changes } as ClusterBackup
   return { backup: ok({ ...backup, caAgeMs: 400 * 86_400_000 }) }
 }
 
@@ -251,11 +251,6 @@ it.each<readonly [string, Case, string]>([
   ['join as an agent', [join, fresh, agentToken], 'obtain-certificate, write-settings, remove'],
   ['join as a member', [join, fresh], 'obtain-certificate, request reset, add-member, write-settings, remove'],
   [
-    'join through a member that gives no preview',
-    [join, fresh, { admission: { kind: 'unknown' } }],
-    'obtain-certificate, request reset, add-member, write-settings, remove',
-  ],
-  [
     'join after its certificate was granted',
     [join, fresh, { admission: { ...cluster([listed(second, 2)]).admission, kind: 'granted' } }],
     'request reset, add-member, write-settings, remove',
@@ -301,11 +296,6 @@ it.each<readonly [string, Case, string]>([
     'rejoin',
     [rejoin, member, withThisMember],
     'obtain-certificate, remove-member, request reset, add-member, restart-fleetd, wait voting',
-  ],
-  [
-    'rejoin through a member that gives no preview',
-    [rejoin, member, { admission: { kind: 'unknown' } }],
-    'obtain-certificate',
   ],
   ['recover', [recover, member], 'remove, request force, restart-fleetd, wait alone'],
   ['recover without systemd', [recover, unmanaged(member)], 'remove, request force'],

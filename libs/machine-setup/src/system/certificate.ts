@@ -23,7 +23,7 @@ export function previewAdmission(host: SetupHost, facts: Facts, application: App
       resolveTrustDirectoryPaths(paths.trust),
     )
     const preview = await previewJoin(target, { machine: id, hostName, request })
-    return preview === undefined ? { kind: 'unknown' } : { kind: 'foreseen', ...preview }
+    return { kind: 'foreseen', ...preview }
   })
 }
 

@@ -49,7 +49,6 @@ export async function executeSetup(
     if (rest.kind === 'refused') throw (isGranted ? refusalAfterGrantError : refusalError)(rest.refusal)
     return await executeSetup(host, rest)
   }
-  assert(outcome !== undefined, 'a plan without an outcome ends with a step that has it planned again')
   return { outcome, token }
 }
 

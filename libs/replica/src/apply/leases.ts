@@ -44,7 +44,7 @@ export class LeaseTracker<Command> {
     if (this.#cancelRetry === undefined) this.#send()
   }
 
-  expire(due: readonly DueLease[], term: number): void {
+  expire(due: readonly DueLease[]): void {
     // An entry that was applied just now may have renewed one of these leases, or have granted its ID again.
     this.update()
     const timeMs = this.#options.time.nowMs()
@@ -52,7 +52,7 @@ export class LeaseTracker<Command> {
       const tracked = this.#tracked.get(id)
       if (tracked?.version !== version) continue
       const { lease } = tracked
-      const command = lease.exists() ? lease.expiry(timeMs, term) : undefined
+      const command = lease.exists() ? lease.expiry(timeMs) : undefined
       if (command !== undefined) this.#append([id, version], command, timeMs)
       else if (lease.exists()) this.#track(lease, { isPostponed: true })
       else this.#forget(id)

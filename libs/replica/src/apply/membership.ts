@@ -123,9 +123,9 @@ export class AppliedMembership {
   }
 
   /** Loads the membership from the metadata of a restored snapshot. */
-  restore(head: SnapshotMetadata | undefined): void {
-    this.#configuration = head?.configuration ?? singleMemberConfiguration(this.#context.identity().memberId)
-    this.#incarnation = head?.incarnation
+  restore(head: SnapshotMetadata): void {
+    this.#configuration = head.configuration
+    this.#incarnation = head.incarnation
   }
 
   /** Sends the first member list to the consensus thread. That starts Raft, so it waits until the log is replayed. */

@@ -94,11 +94,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       createExpiryScheduler({
         // Only the leader decides what has expired, once it has applied all entries of earlier terms.
         nextDeadlineMs: () =>
-          this.#isLeader && this.#leadership.role?.term === this.appliedTerm
-            ? deadlines.nextMs(this.appliedTerm)
-            : undefined,
+          this.#isLeader && this.#leadership.role?.term === this.appliedTerm ? deadlines.nextMs() : undefined,
         nowMs: () => this.nowMs(),
-        propose: (timeMs, settled) => this.#submit(deadlines.commandAt(timeMs, this.appliedTerm), settled),
+        propose: (timeMs, settled) => this.#submit(deadlines.commandAt(timeMs), settled),
         timers: options.timers,
       })
   }
@@ -359,7 +357,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         this.#parts.renewals.onReady(message.remainingMs)
         return
       case 'leases-due':
-        if (this.#state === 'serving') this.#parts.leases.expire(message.leases, this.appliedTerm)
+        if (this.#state === 'serving') this.#parts.leases.expire(message.leases)
         return
       case 'excluded':
         throw rejectedByPeersError(message.why, this.opened.identity.memberId, this.#options.directory)
@@ -492,7 +490,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     health.hashes.stop()
     snapshots.restore(snapshot).then(
       (head) => {
-        time.notBefore(head?.timeMs ?? 0)
+        time.notBefore(head.timeMs)
         membership.restore(head)
         applier.skipTo(snapshot)
         this.#isRestoring = false

@@ -68,6 +68,7 @@ it('closes although the unfinished file of an incoming snapshot cannot be remove
     ...at,
     timeMs: 0,
     configuration: singleMemberConfiguration('a1'),
+    incarnation: null,
   })
   exchange.receive({ member: 'a1', number: 0, ...at, isLast: false, data })
   await exchange.close()
@@ -101,6 +102,7 @@ it.each(['write', 'commit'])(
       ...at,
       timeMs: 0,
       configuration: singleMemberConfiguration('a1'),
+      incarnation: null,
     })
     const done: (number | string)[] = []
     let files = 0

@@ -5,8 +5,7 @@
 import { describeError, type Logger } from '@cluster/prelude'
 import { createSerialQueue } from '@cluster/prelude/internal'
 import type { Configuration, MemberId } from '@cluster/raft'
-import { decodeSnapshotMetadata, encodeSnapshotMetadata } from '../entry.ts'
-import { singleMemberConfiguration } from '../founding.ts'
+import { decodeSnapshotMetadata } from '../entry.ts'
 import type { LogPosition, StoredSnapshot } from '../threads/messages.ts'
 import type { SnapshotPart, SnapshotRequest } from '../transport/peers.ts'
 import type { SnapshotFiles } from './replica-options.ts'
@@ -143,10 +142,10 @@ export class SnapshotExchange {
   }
 
   async #store({ member, number, index, term, isLast, data }: SnapshotPart): Promise<void> {
-    if (number === 0) await this.#begin(member, { index, term }, data)
+    if (number === 0) await this.#begin({ index, term }, data)
     const incoming = this.#incoming
     if (incoming === undefined || incoming.at.index !== index || incoming.expected !== number) return
-    if (number > 0) await incoming.writer.write(data)
+    await incoming.writer.write(data)
     incoming.expected += 1
     if (!isLast) {
       this.#options.askFor({ member, number: number + 1, atLeast: 0 })
@@ -157,14 +156,10 @@ export class SnapshotExchange {
     this.#options.stored({ ...incoming.at, configuration: incoming.configuration })
   }
 
-  async #begin(member: MemberId, at: LogPosition, firstPart: Uint8Array): Promise<void> {
+  async #begin(at: LogPosition, firstPart: Uint8Array): Promise<void> {
     await this.#discardIncoming()
-    const head = decodeSnapshotMetadata(firstPart)
-    // A snapshot without a Raft configuration was written by a one-member cluster. Fill in the sender's ID, or the
-    // receiver would take itself for that member.
-    const configuration = head.configuration ?? singleMemberConfiguration(member)
+    const { configuration } = decodeSnapshotMetadata(firstPart)
     const writer = await this.#options.snapshots.create(at)
     this.#incoming = { at, writer, configuration, expected: 0 }
-    await writer.write(encodeSnapshotMetadata({ ...head, configuration }))
   }
 }

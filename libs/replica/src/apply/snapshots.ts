@@ -1,4 +1,3 @@
-/** The apply thread's work with snapshots: restores them, writes them periodically, and exchanges them with other members. */
 import { assert } from '@cluster/prelude/internal'
 import { decodeSnapshotMetadata, type SnapshotMetadata } from '../entry.ts'
 import type { LogPosition } from '../threads/messages.ts'
@@ -27,7 +26,7 @@ export class SnapshotManager {
   }
 
   /** Replaces the state machine's state. No snapshot is written until `resumeAfter` is called. */
-  async restore(at: LogPosition): Promise<SnapshotMetadata | undefined> {
+  async restore(at: LogPosition): Promise<SnapshotMetadata> {
     const { clock, log } = this.#options
     void this.#snapshotter?.close()
     const startMs = clock.monotonicMs()
@@ -91,5 +90,6 @@ async function readSnapshot(at: LogPosition, { snapshots, machine, timers }: App
     }
   }
   await machine.restore(partsBehindHead())
+  assert(head !== undefined, 'a state machine reads the snapshot that it restores')
   return head
 }

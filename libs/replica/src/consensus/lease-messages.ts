@@ -26,7 +26,7 @@ export type RenewalResponse = BatchId & {
   readonly remainingMs: RemainingTimes
 }
 
-/** Extra fields of heartbeats and votes. The previous release ignores them, and sends none. */
+/** Extra fields of heartbeats and votes. */
 export type SharedRenewals = {
   readonly renewals?: readonly SharedRenewal[] | undefined
   /** In a vote: `renewals` has all that the voter has acknowledged for this long. */

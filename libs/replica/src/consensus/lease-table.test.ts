@@ -71,7 +71,6 @@ describe('a leader that is elected at 101 s', () => {
     ["a voter's deadline", voter((table) => table.noteShared([['a', 5000]], 99_800)), 104_800],
     ['a TTL from the start of a voter', voter(() => undefined, 100_200), 105_200],
     ['a TTL from a change of members', voter((table) => table.noteConfigurationChange(100_400)), 105_400],
-    ['a full TTL after a vote of the previous release', {}, 106_000],
   ])('gives a lease %s', (_, vote, deadlineMs) => {
     const table = open()
     table.noteVote(vote, 101_000)

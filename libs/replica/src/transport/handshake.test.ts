@@ -12,7 +12,7 @@ const view = {
 const logs = new PeerLogLossDetector({ b: { incarnation: 'aa', origin: '1', term: 3, index: 40 } })
 
 const check = (from: string, incarnation: string, logState = 'aa 3 40') => {
-  const stream = { 'x-format': '2', 'x-cluster': 'c1', 'x-from': from, 'x-to': 'a', 'x-origin': '2' }
+  const stream = { 'x-format': '1', 'x-cluster': 'c1', 'x-from': from, 'x-to': 'a', 'x-origin': '2' }
   return checkHandshake({ ...stream, 'x-incarnation': incarnation, 'x-log-state': logState }, view, logs)
 }
 

@@ -241,5 +241,6 @@ async function openInCommonVersion({ openFrames }: PeerNetwork, options: FrameCl
     openFrames({ ...options, headers: { ...options.headers, 'X-Format': String(version) } })
   const [latest, previous] = supportedWireVersions
   const first = await offer(latest)
-  return first.kind === 'refused' && first.status === handshakeMismatchHttpStatus ? offer(previous) : first
+  const isMismatch = first.kind === 'refused' && first.status === handshakeMismatchHttpStatus
+  return isMismatch && previous !== undefined ? offer(previous) : first
 }

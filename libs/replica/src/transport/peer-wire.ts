@@ -5,9 +5,11 @@ import { ByteArena } from '../byte-arena.ts'
 import { decodeEntryKind, entryKind } from '../entry.ts'
 import type { PeerMessage } from './peers.ts'
 
-const formatVersion = 2
-/** The wire format versions that this member speaks, latest first. The previous one allows rolling upgrades. */
-export const supportedWireVersions: readonly number[] = [formatVersion, formatVersion - 1]
+const formatVersion = 1
+/** The wire format versions that this member speaks, latest first. From version 2 on, the one before allows rolling upgrades. */
+export const supportedWireVersions: readonly number[] = [formatVersion, formatVersion - 1].filter(
+  (version) => version > 0,
+)
 
 const utf8 = new TextDecoder()
 

@@ -107,8 +107,8 @@ export type MemberStatus = {
   readonly term: number
   /** The member's commit index. */
   readonly commit: number
-  /** The last entry that is committed, and on its own disk. The previous release does not report it. */
-  readonly applied?: number | undefined
+  /** The last entry that is committed, and on its own disk. */
+  readonly applied: number
   /** The last entry in its log. */
   readonly lastIndex: number
   readonly voters: readonly MemberId[]

@@ -12,7 +12,7 @@ async function serveStatus(id: string, leader: string | undefined, clusterId: st
     receive: () => ({ kind: 'refuse', status: 503, reason: 'only the status is served' }),
     answer: () => ({
       headers: { 'X-Cluster': clusterId },
-      body: JSON.stringify({ leader, term: 2, commit: 9, lastIndex: 10, voters: [] }),
+      body: JSON.stringify({ leader, term: 2, commit: 9, applied: 9, lastIndex: 10, voters: [] }),
     }),
   })
   onTestFinished(() => listener.close(0))

@@ -12,7 +12,7 @@ const statusSchema = v.object({
   leader: v.optional(v.string()),
   term: v.number(),
   commit: v.number(),
-  applied: v.optional(v.number()),
+  applied: v.number(),
   lastIndex: v.number(),
   voters: v.array(v.string()),
   problems: v.optional(v.array(v.string()), []),

@@ -105,8 +105,8 @@ export function createReference<Command, Outcome, Machine>(options: ReferenceOpt
         await done
       },
       deadlines: deadlines && {
-        nextMs: (term) => deadlines.nextMs(term),
-        commandAt: (timeMs, term) => codec.encode(deadlines.commandAt(timeMs, term)).slice(),
+        nextMs: () => deadlines.nextMs(),
+        commandAt: (timeMs) => codec.encode(deadlines.commandAt(timeMs)).slice(),
       },
     }
     /** The restore that has begun since the last call, if any. */

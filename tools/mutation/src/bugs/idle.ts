@@ -35,9 +35,9 @@ export const idleBugs: readonly PlantedBug[] = [
     test: [raftTest, 'pauses leave a late heartbeat'],
   },
   {
-    name: 'pause-for-old-member',
-    about: 'The leader pauses although a member of an earlier release does not know of pauses.',
-    promise: [page, 'a cluster with a member of an earlier release keeps the short interval'],
+    name: 'pause-without-consent',
+    about: 'The leader pauses although a member does not allow pauses.',
+    promise: [page, 'A follower says in each reply that it allows pauses'],
     file: 'libs/raft/src/leadership.ts',
     find: 'peer.allowsPause = allowsPause === true',
     replace: 'peer.allowsPause = true',

@@ -94,15 +94,6 @@ export const leaseBugs: readonly PlantedBug[] = [
     test: [test, 'a lease that is restored from a snapshot still expires'],
   },
   {
-    name: 'leases-beside-old-member',
-    about: 'Keys are leased although a member of the previous release may lead.',
-    promise: ['docs/decisions/046-renewals-in-memory.md', 'So renewals are entries, as before, while a member runs it'],
-    file: 'libs/kv-server/src/membership.ts',
-    find: '{leasesAttribute},',
-    replace: "{''}",
-    test: [test, 'renewals are entries while a member runs the previous release'],
-  },
-  {
     name: 'engine-lease-shared',
     about: "Two processes of one machine both renew the engine's lease.",
     promise: ['docs/decisions/031-locks.md', 'its refreshes compare the revision'],

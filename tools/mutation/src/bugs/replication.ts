@@ -438,8 +438,8 @@ export const replicationBugs: readonly Mutation[] = [
     name: 'expired-locally',
     about: 'a member expires keys by itself, and not through the log',
     file: replica,
-    find: 'this.#submit(deadlines.commandAt(timeMs, this.appliedTerm), settled)',
-    replace: 'settled(options.machine.apply(deadlines.commandAt(timeMs, this.appliedTerm), { timeMs }))',
+    find: 'this.#submit(deadlines.commandAt(timeMs), settled)',
+    replace: 'settled(options.machine.apply(deadlines.commandAt(timeMs), { timeMs }))',
   },
   {
     name: 'never-expired',

@@ -184,12 +184,12 @@ export const stolenMachineBugs: readonly PlantedBug[] = [
     test: ['libs/trust/test/lifecycle.test.ts', 'never in clear'],
   },
   {
-    name: 'backup-downgrade',
-    about: 'a backup in the format without a MAC is not authenticated',
+    name: 'backup-without-mac',
+    about: 'a backup without a valid MAC is accepted',
     promise: ['docs/security.md', '[^backup-mac]'],
     file: 'libs/trust/src/backup.ts',
-    find: 'header.includes(',
-    replace: 'key !== header || header.includes(',
+    find: 'if (!verifiers.some(({ isValid }) => isValid())) throw forgedBackup()',
+    replace: '',
     test: ['libs/trust/src/backup-mac.test.ts', 'a file that is encrypted to the right key is refused if it holds'],
   },
   {

@@ -74,7 +74,6 @@ const failures: readonly EtcdErrorName[] = [
   'timeoutConnectionLost',
   'stopped',
   'unhealthy',
-  'notCapable',
   'noLeader',
 ]
 const commonRefusals: readonly EtcdErrorName[] = ['noSpace', 'corrupt', 'tooManyRequests']
