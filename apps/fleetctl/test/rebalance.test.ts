@@ -13,8 +13,8 @@ const web = (replicas: number, ...fleet: string[]): string =>
   service('MemoryMax=1G', `Replicas=${replicas}`, 'Port=auto', 'DrainSec=0', ...fleet)
 const running = ({ cluster }: World) => cluster.machines.map(({ systemd }) => systemd.upNames().toSorted())
 
-async function resize(world: World, machine: string, gibibytes: number | undefined): Promise<void> {
-  const capacity = gibibytes === undefined ? undefined : { memory: gibibytes * gibibyte, cpu: 400 }
+async function resize(world: World, machine: string, gibibytes: number): Promise<void> {
+  const capacity = { memory: gibibytes * gibibyte, cpu: 400 }
   world.cluster.machine(machine).fleet().reconfigure({ capacity })
   await advance(world)
 }
@@ -162,16 +162,13 @@ it('a plan that is out of date is refused whole', async () => {
   expect((await client.listSteps()).requests).toEqual([])
 })
 
-it('the first apply after an upgrade adds needs and restarts nothing, even on an overcommitted machine', async () => {
-  const world = await worldWith({ 'shop/web@.service': service('MemoryMax=12G\nCPUQuota=50%', 'Replicas=4') })
-  await resize(world, third, undefined)
-  expect(await type(world, 'apply --yes shop/')).toMatchObject({
-    exit: 0,
-    stderr: expect.stringContaining('m3 publishes no capacity'),
-  })
+it('an apply that only adds needs restarts nothing, even on an overcommitted machine', async () => {
+  const limits = 'MemoryMax=12G\nCPUQuota=50%'
+  const world = await worldWith({ 'shop/web@.service': service(limits, 'Replicas=4\nMemory=0\nCPU=0') })
+  expect(await type(world, 'apply --yes shop/')).toMatchObject({ exit: 0 })
   const invocations = async () => (await world.cluster.client.listStates({})).map(({ report }) => report?.invocation)
   const before = await invocations()
-  await resize(world, third, 16)
+  world.files.set('shop/web@.service', service(limits, 'Replicas=4'))
   expect(await type(world, 'apply --yes shop/')).toMatchObject({ exit: 0 })
   expect(await invocations()).toEqual(before)
   expect((await type(world, 'list-machines --fields name,memory,cpu,resources')).stdout).toMatchInlineSnapshot(`

@@ -13,7 +13,7 @@ export type ClientSpy = {
   failWith: ((request: string) => Error | undefined) | undefined
   /** Methods that answer in place of the real client's. */
   overrides: { -readonly [Name in keyof Methods]?: Methods[Name] }
-  /** Imitates a fleetd of the previous release, which does not merge logs. */
+  /** Refuses the merged log, as the fleetd of an agent does. */
   lacksLogStream?: boolean
 }
 
@@ -60,7 +60,7 @@ export function spyOnClient(real: FleetClient): ClientSpy {
     client: {
       ...real,
       ...Object.fromEntries(Object.keys(methods).map((name) => [name, wrap(name as keyof Methods)])),
-      streamLogs: (...args) => (spy.lacksLogStream ? unsupported() : streamLogs(...args)),
+      streamLogs: (...args) => (spy.lacksLogStream ? refuseLogStream() : streamLogs(...args)),
       ...createHandle(async () => undefined),
     },
     requests: [],
@@ -70,8 +70,8 @@ export function spyOnClient(real: FleetClient): ClientSpy {
   return spy
 }
 
-function unsupported(): never {
-  throw new FleetApiError('fleet-api/unsupported', 'this daemon does not have the route')
+function refuseLogStream(): never {
+  throw refusal(403, 'an agent reads only its own logs')
 }
 
 /** The client's error for a request that the daemon has refused. */

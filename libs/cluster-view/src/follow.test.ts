@@ -161,13 +161,8 @@ it('says why it cannot reconnect', async () => {
   }
 })
 
-it('names a fleetd without a watch, and one that ignores the request for details', async () => {
+it('names a fleetd without a watch', async () => {
   await using test = await follow({ machines: 2 }, replyWith(404))
   await test.becomes('unsupported')
-  expect(JSON.stringify(test.follower.connection())).toContain('agent_view = slice')
-  const member = createInProcessTransport(test.cluster.machine(1).fleet().api)
-  test.network.reply = (request) => member({ ...request, path: '/fleet/v1/watch' })
-  await test.cluster.clock.advance(5000)
-  expect(JSON.stringify(test.follower.connection())).toContain('earlier release')
-  expect(test.follower.data()).toBeUndefined()
+  expect(JSON.stringify(test.follower.connection())).toContain('this fleetd has no watch')
 })

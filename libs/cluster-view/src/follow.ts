@@ -46,8 +46,6 @@ export function createFollower({ fleet, clock, onChange }: FollowOptions) {
     replica.take(event)
     if (event.kind === 'disconnected') fail(failureOf(event.error))
     else if (event.kind === 'store-away') fail(storeAway(event.reasons))
-    // An earlier release ignores the request for details.
-    else if (event.kind === 'synced' && event.nowMs === undefined) fail(tooOld)
     else if (event.kind === 'synced') {
       cursor = event.cursor
       lastLiveAtMs = clock.nowMs()
@@ -69,7 +67,7 @@ export function createFollower({ fleet, clock, onChange }: FollowOptions) {
         if (!signal.aborted) take(event)
     } catch (error) {
       if (signal.aborted) return
-      // The error may be about the cursor, if fleetd was replaced by an earlier release.
+      // The error may be about the cursor, which another try would send again.
       if (!isTransientError(error)) cursor = undefined
       fail(failureOf(error))
       await clock.sleep(retryMs, signal)
@@ -104,11 +102,6 @@ const storeAway = (reasons: readonly string[] = []): Failure => ({
   kind: 'store-away',
   lines: ['fleetd answers, but cannot reach its store', ...reasons, 'see what is wrong with: fleetctl status'],
 })
-
-const tooOld: Failure = {
-  kind: 'unsupported',
-  lines: ['this fleetd is of an earlier release, and does not send all that the console needs', 'upgrade it'],
-}
 
 const withoutWatch: Failure = {
   kind: 'unsupported',

@@ -23,10 +23,6 @@ it.each([
     answered('fleet-api/server-failed', 500, 'fleetd is busy', 'try again\nor look with: fleetctl status'),
     ['fleetd is busy.', 'Try again.', 'Or look with: fleetctl status'],
   ],
-  [
-    answered('fleet-api/unsupported', 404, 'not found'),
-    ['This fleetd is too old for this.', 'Upgrade it, or open the console on another member.'],
-  ],
   [new Error('web@1.service is odd'), ['web@1.service is odd.']],
 ])('%s is told without the request and without IDs', (error, lines) =>
   expect(describeReadError(error, { withLabels: (text) => text.replace(id, 'm2') })).toEqual(lines),

@@ -12,8 +12,6 @@ export const isStoreAway = (error: unknown): boolean =>
 export function describeReadError(error: unknown, cluster: Pick<Cluster, 'withLabels'> | undefined): readonly string[] {
   // The view `connection` has the reasons.
   if (isStoreAway(error)) return ['This cannot be read while the store is unavailable.']
-  if (isFleetApiError(error) && error.code === 'fleet-api/unsupported')
-    return ['This fleetd is too old for this.', 'Upgrade it, or open the console on another member.']
   const answer = isFleetApiError(error) ? error.answer : undefined
   const [first = '', ...others] = describeError(error)
   return toSentences([answer?.message || first, ...others]).map((line) => cluster?.withLabels(line) ?? line)

@@ -10,7 +10,7 @@ import { countOf } from './text.ts'
 /** Each machine costs one plan, and the preview is computed again after each change. */
 const simulatedMax = 30
 
-/** Why fleetd would refuse these reboots, as for a machine whose fleetd is too old. @throws FleetApiError */
+/** Why fleetd would refuse these reboots, as for a machine that is down. @throws FleetApiError */
 export const findRebootRefusal = (context: OpsContext, machines: readonly string[]): Promise<string | undefined> =>
   requestReboots(context, machines, { isDryRun: true }).then(
     () => undefined,

@@ -56,7 +56,7 @@ export const withheldText = '[withheld: it may show a secret that can no longer 
 export const logLinesMax = 1000
 /** Longer messages are truncated. If the reply would exceed `linesBytesMax`, the oldest lines are dropped. */
 export const messageLengthMax = 4096
-const linesBytesMax = agentValueLimits.logAnswerBytesMax - '{"lines":[],"isOneRun":false}'.length
+const linesBytesMax = agentValueLimits.logAnswerBytesMax - '{"lines":[]}'.length
 
 /** Limit of open requests to one machine. Each is a key in the registry, and an agent may ask for its own log. */
 const questionsAtOnceMax = 64
@@ -101,8 +101,6 @@ export const answerSchema = caseInsensitiveObjectSchema({
     v.transform((lines) => (Array.isArray(lines) ? lines : undefined)),
     v.optional(v.array(v.fallback(logLineSchema, { timeMs: 0, message: '' }))),
   ),
-  // The previous release ignores `invocation` in a request, and gives the lines of all runs.
-  isOneRun: absentIfInvalid(v.boolean()),
   problem: sanitizedLineSchema,
 })
 
@@ -175,9 +173,7 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
     answering.set(id, cancel)
     try {
       const value = await readHeld({ ...query.value, lines: Math.min(query.value.lines, logLinesMax) }, cancel.signal)
-        .then((found) =>
-          JSON.stringify({ lines: found, isOneRun: query.value.invocation === undefined ? undefined : true }),
-        )
+        .then((found) => JSON.stringify({ lines: found }))
         .catch(encodeProblem)
       if (!cancel.signal.aborted) await putAnswer(id, value)
     } finally {
@@ -231,7 +227,7 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
       await Promise.allSettled(keys.map((key) => kv.delete(key)))
     }
     throw new FleetError('fleet/no-log', `machine ${from} does not answer`, {
-      hint: 'it is lost, or runs a fleetd that cannot be asked for logs: use ssh',
+      hint: 'it is lost, or its fleetd does not run: use ssh',
     })
   }
 
@@ -292,12 +288,11 @@ async function whileCounted<Value>(counts: Map<string, number>, key: string, wor
 const encodeProblem = (error: unknown): string =>
   JSON.stringify({ problem: sanitizeLine(describeError(error).join(': ')) })
 
-function readAnswer(value: string, { unit, invocation }: LogQuery, machine: string): readonly FleetLogLine[] {
+function readAnswer(value: string, { unit }: LogQuery, machine: string): readonly FleetLogLine[] {
   const answer = parseStoredJson(answerSchema, value)
   if (!answer.ok) throw cannotRead(unit, machine, answer.error.message)
-  const { lines, isOneRun, problem } = answer.value
+  const { lines, problem } = answer.value
   if (lines === undefined) throw cannotRead(unit, machine, problem)
-  if (invocation !== undefined && !isOneRun) throw cannotRead(unit, machine, 'its fleetd is too old to select one run')
   return lines
 }
 

@@ -102,7 +102,7 @@ const claims: Readonly<Record<string, Classes & { readonly schema?: unknown; rea
   },
   'FLEET-answers/*': {
     schema: answerSchema,
-    shown: `problem isOneRun ${below('lines', 'timeMs message program pid priority isOomKill')}`,
+    shown: `problem ${below('lines', 'timeMs message program pid priority isOomKill')}`,
   },
 }
 

@@ -49,7 +49,7 @@ describe('amounts', () => {
       'web.service: waits, 0 of 3 machines can run it',
       'm1: 210 MB short of memory: it needs 512 MB, and 302 MB of 1 GB are free (web.service:2: Memory=512M)',
       'm2: 412 MB short of memory: it needs 512 MB, and 100 MB of 600 MB are free (web.service:2: Memory=512M)',
-      'old: it needs 512 MB of memory, but the machine declares none, or its fleetd is too old (web.service:2: Memory=512M)',
+      'old: it needs 512 MB of memory, but the machine declares none (web.service:2: Memory=512M)',
     ])
   })
 

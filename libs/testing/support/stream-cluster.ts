@@ -99,7 +99,7 @@ export const requestWithCertificate = (
 })
 
 type StreamClusterOptions = {
-  /** The machine with this index is like one of the previous release: it opens no link. */
+  /** The machine with this index opens no link. */
   readonly unlinked?: number
   /** What the machine with this index finds out about an image tag. Default: it has no container engine. */
   readonly resolveTag?: (index: number, image: ContainerImage) => Promise<TagResolution>

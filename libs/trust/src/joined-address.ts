@@ -1,4 +1,4 @@
-/** The address with which a machine has joined its cluster. No setting holds it, so it is also known after an upgrade. */
+/** The address with which a machine has joined its cluster. No setting holds it. */
 import { lookup } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import { urlHostname } from '@cluster/http/internal'

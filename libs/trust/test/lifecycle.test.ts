@@ -218,11 +218,11 @@ it('the status shows machines and members without the CA, while no member has it
   const first = await earlier.found()
   await first.stop()
   const cluster = createTestCluster()
-  const upgraded = cluster.machine('m1')
-  cpSync(first.directory, upgraded.directory, { recursive: true })
-  rmSync(upgraded.files.authorityFile)
-  await upgraded.start()
-  await until(async () => (await cluster.status(upgraded)).certificates[0]?.hasCaKey === false)
+  const withoutKey = cluster.machine('m1')
+  cpSync(first.directory, withoutKey.directory, { recursive: true })
+  rmSync(withoutKey.files.authorityFile)
+  await withoutKey.start()
+  await until(async () => (await cluster.status(withoutKey)).certificates[0]?.hasCaKey === false)
 })
 
 it('a rotation cancels all tokens, waits for a machine that is off, and lets machines join meanwhile', async () => {

@@ -29,7 +29,7 @@ it('only root and the group fleet reach the local store, and a user who takes it
   await run(`${remedy?.replace('NAME', 'ann')}`)
   expect(await run('runuser -u ann -- kvctl set /a 1')).toBe('1\n')
 
-  // The settings of an older package, which an upgrade keeps.
+  // An operator opens the store on a TCP port.
   await run("sed -i 's|unix://.*|http://127.0.0.1:2379|' /etc/kvd/kvd.env; systemctl restart kvd")
   expect(await run('runuser -u nobody -- kvctl get /a')).toBe('1\n')
   await run(`ROOT_PASSWORD=rootpw FLEET_PASSWORD=fleetpw\n${readMarkedBlocks('store.md').get('procedure:auth')}`)

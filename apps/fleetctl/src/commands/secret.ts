@@ -11,7 +11,7 @@ import {
   startProgress,
   stringFlag,
 } from '@cluster/cli'
-import type { FleetClient, FleetSecrets } from '@cluster/fleet-api'
+import type { FleetSecrets } from '@cluster/fleet-api'
 import { secretBytesMax } from '@cluster/fleet-api/internal'
 import { requireApplicationName, requireNames, runOperation, waitForReencryption } from '@cluster/fleet-ops'
 import { readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
@@ -62,20 +62,6 @@ function parseSetArguments(args: readonly string[], fromFile: readonly string[])
 }
 
 const toBase64 = (value: Uint8Array = new Uint8Array()): string => Buffer.from(value).toString('base64')
-
-/** One secret takes the route that an older fleetd has too. */
-async function sendSecrets(
-  { fleet, signal }: FleetContext,
-  application: string,
-  secrets: Parameters<FleetClient['setSecrets']>[1]['secrets'],
-  options: { readonly isForced: boolean; readonly isDryRun?: true },
-) {
-  const [first, second] = secrets
-  if (first === undefined || second !== undefined)
-    return await fleet.setSecrets(application, { secrets, ...options }, signal)
-  const { plan, ...set } = await fleet.setSecret(application, { ...first, ...options }, signal)
-  return { plan, secrets: [{ ...set, name: first.name }] }
-}
 
 /** All of stdin, or one line that is typed without echo. It stops reading above the size limit. */
 async function readInput({ host, askPassword, signal }: FleetContext, question: string): Promise<Uint8Array> {
@@ -210,7 +196,7 @@ async function storeSecrets(
   const values = new Map<string, Uint8Array | undefined>()
   const send = (options?: { readonly isDryRun: true }) => {
     const secrets = names.map((name) => ({ name, base64: toBase64(options ? undefined : values.get(name)), only }))
-    const request = sendSecrets(context, application, secrets, { ...options, isForced: flags.force })
+    const request = fleet.setSecrets(application, { secrets, ...options, isForced: flags.force }, signal)
     return askToChange(context, application, request, flags)
   }
   const ended = await confirm(context, flags, async () => {

@@ -24,7 +24,7 @@ export const actionPreviewView: View<Action, ReturnType<typeof previewAction>> =
   let askedAbout: string | undefined
   for await (const cluster of context.clusters()) {
     if (action.kind === 'reboot') {
-      // fleetd is asked again when a machine has gone, returned or been upgraded.
+      // fleetd is asked again when a machine has gone, returned or changed.
       const about = JSON.stringify(action.machines.map((id) => cluster.upMachines().get(id)?.version))
       if (about !== askedAbout) refusal = await findRebootRefusal(context, action.machines)
       askedAbout = about

@@ -234,7 +234,7 @@ function shortageNote({
   capacity,
 }: Extract<PlacementVerdict, { kind: 'resource' }>): string {
   if (capacity) return `${renderAmount(resource, allocated + needed - capacity)} short`
-  return resource === 'memory' ? 'reports none; its fleetd may be too old' : 'has none'
+  return resource === 'memory' ? 'reports none' : 'has none'
 }
 
 function cordonNote(cluster: Cluster, machine: FleetKnownMachine | undefined): string | undefined {

@@ -81,9 +81,7 @@ async function* uploadFile(context: OpsContext, sha256: string, file: LargeFile,
 }
 
 function explain(error: unknown): FileRefusal {
-  const { code, answer } = isFleetApiError(error) ? error : {}
-  if (code === 'fleet-api/unsupported')
-    return { why: 'this fleetd takes no file above 1 MiB', remedy: 'upgrade all machines first' }
+  const { answer } = isFleetApiError(error) ? error : {}
   if (answer?.status === 422)
     return { why: 'it has changed during the upload', remedy: 'wait until it is complete, and try again' }
   const [refusal] = answer?.refusals ?? []

@@ -9,7 +9,7 @@ import type { OpsContext } from '../context.ts'
 
 /**
  * `lines`: oldest first, with secrets masked. `missing` is the last event if some or all lines cannot be read:
- * - `no-run`: the failure names no run. The instance has not run, or the previous release has recorded the failure.
+ * - `no-run`: the failure names no run. The instance has not run, or the leader could not tell which run it was.
  * - `machine`: the machine is down or removed, or has given only a part.
  * - `expired`: its journal no longer has the run, or the cluster no longer has the unit's events.
  */

@@ -111,7 +111,7 @@ async function* reloadOn(
       else if (job?.result === 'running') return { isDone: false }
       else if (!hasAgentAcceptedOrder(state.report, order)) {
         if (elapsedMs < orderTtlMs) return { isDone: false }
-        reason = { kind: 'no-answer', text: 'the fleetd of the machine has not taken the order; it may be too old' }
+        reason = { kind: 'no-answer', text: 'the fleetd of the machine has not taken the order' }
       } else if (job?.kind === 'reload' || !isUnitRunning(state)) reason = deriveUnitFailureReason(state)
       return { isDone: true }
     },

@@ -33,22 +33,16 @@ const checkpointSchema = v.object({
   /** The units that the agent has started, each with the hash of its unit file at that time. */
   launched: byUnit,
   /** Those of `launched` that have never run here, and count as launched because another machine has reported their end. */
-  endedElsewhere: v.optional(v.array(v.string())),
+  endedElsewhere: v.array(v.string()),
   /** By hash, the texts that units were launched with and that a load has overwritten. */
-  launchedTexts: v.optional(byUnit, {}),
+  launchedTexts: byUnit,
   /** The units whose text has changed during their present run, with the file sets of the earlier texts and the run's secrets. */
-  updatedRuns: v.optional(
-    v.record(
-      v.string(),
-      v.object({ invocation: v.string(), fileSets: v.array(v.string()), secretSet: v.optional(v.string()) }),
-    ),
-    {},
+  updatedRuns: v.record(
+    v.string(),
+    v.object({ invocation: v.string(), fileSets: v.array(v.string()), secretSet: v.optional(v.string()) }),
   ),
   /** The launched units that were stopped on the machine, each with the required unit that took it along, if any. */
-  stops: v.optional(
-    v.record(v.string(), v.object({ invocation: v.string(), requirement: v.optional(v.string()) })),
-    {},
-  ),
+  stops: v.record(v.string(), v.object({ invocation: v.string(), requirement: v.optional(v.string()) })),
   /** The launched units whose start request may not have reached systemd. */
   starting: v.array(v.string()),
   /** For each unit, the ID of the last start, stop or restart command taken, so that none is carried out twice. */
@@ -56,14 +50,12 @@ const checkpointSchema = v.object({
   /** Units kept running after the store lost its data: `unknown` until they are submitted again, then `known`. */
   kept: byUnit,
   /** The result of each unit's health check, and the invocation that it is about. */
-  health: v.optional(
-    v.record(
-      v.string(),
-      v.object({
-        invocation: v.string(),
-        health: v.object({ status: v.picklist(['starting', 'passing', 'failing']), text: v.optional(v.string()) }),
-      }),
-    ),
+  health: v.record(
+    v.string(),
+    v.object({
+      invocation: v.string(),
+      health: v.object({ status: v.picklist(['starting', 'passing', 'failing']), text: v.optional(v.string()) }),
+    }),
   ),
 })
 
@@ -101,7 +93,19 @@ export function createMemoryCheckpointStorage(): CheckpointStorage {
  */
 export async function openCheckpointer(store: CheckpointStorage, here: MachineAndBootId, log: Logger) {
   const { machine, bootId } = here
-  let record: Checkpoint = v.parse(checkpointSchema, { ...here, launched: {}, starting: [], orders: {}, kept: {} })
+  let record: Checkpoint = {
+    machine,
+    bootId,
+    launched: {},
+    endedElsewhere: [],
+    launchedTexts: {},
+    updatedRuns: {},
+    stops: {},
+    starting: [],
+    orders: {},
+    kept: {},
+    health: {},
+  }
   try {
     const { success, output: found } = v.safeParse(storedCheckpointSchema, await store.read())
     if (success && found.bootId === bootId) {

@@ -40,7 +40,7 @@ export function createHealthMonitor(context: AgentContext, onChange: () => void)
   const { prober, machine, runtimeCache, checkpointer, events, clock, random } = context
   const trigger = createTrigger(clock)
   const runs = new Map<string, Run>()
-  const inherited = checkpointer.record().health ?? {}
+  const inherited = checkpointer.record().health
 
   const inheritedHealth = (unit: string, { invocationId }: UnitRuntimeState): UnitHealth => {
     const known = inherited[unit]

@@ -37,7 +37,7 @@ export function observeUnits(managed: ManagedUnits, input: ObserveUnitsInput): b
     if (lifecycle.kind === 'absent') {
       const hasEnded = hasRunToCompletion(view.units.get(name), here)
       const adopted = lifecycleOfAdoptedUnit(name, runtime, checkpoint, hasEnded)
-      const hasEndedElsewhere = checkpoint.endedElsewhere?.includes(name) || undefined
+      const hasEndedElsewhere = checkpoint.endedElsewhere.includes(name) || undefined
       managed.dispatch(name, { type: 'adopted', lifecycle: adopted, hasEndedElsewhere })
     }
     if (startJob.kind !== 'queued' || runtime.job?.result === 'running') continue

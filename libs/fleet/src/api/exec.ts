@@ -20,7 +20,7 @@ export const exec: RouteHandler<'exec'> = async (context, call) => {
   const machine = chooseMachine(view, unit, input.machineId)
   if (typeof machine !== 'string') return machine
   if (!streams.reaches(machine)) {
-    const causes = 'it is down, runs an older release, cannot reach port 2381, or has not joined by a token'
+    const causes = 'it is down, cannot reach port 2381, or has not joined by a token'
     return errorReply(409, `machine ${machine} has no stream connection to this fleetd: ${causes}`)
   }
   const mode = input.isTask ? 'task' : 'exec'

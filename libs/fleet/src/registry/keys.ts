@@ -261,8 +261,8 @@ export const registryKeys = {
     isRecord: true,
   },
   /**
-   * The cluster version: see `cluster-version.ts`. It is written before `engineVersion` is raised above 1, and tells our
-   * versions from those of an unknown engine.
+   * The cluster version: see `cluster-version.ts`. The API writes it, and the engines copy it to `engineVersion`, which
+   * keeps an older engine from leading. Absent at version 1.
    */
   neededEngineVersion: {
     path: '/engine/needed-version',

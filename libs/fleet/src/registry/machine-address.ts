@@ -59,6 +59,6 @@ export async function storeCertifiedAddresses(
   await forEachLimited([...addresses], 16, ([machine, { address, role }]) =>
     put(keyspace.certifiedAddress(machine), role === 'member' ? address + memberMark : address),
   )
-  // Last, so that no machine is without an address during an upgrade.
+  // Last, so that no machine is without an address while the others are written.
   await put(keyspace.certificationRequired, 'true')
 }

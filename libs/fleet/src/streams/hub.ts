@@ -129,7 +129,7 @@ export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOp
       const link = links.get(machine)
       return machine === self || (link !== undefined && memberLinks.has(link))
     },
-    /** Whether `open` can try this machine. One of the previous release, or without a certificate, has no link. */
+    /** Whether `open` can try this machine. One without a certificate has no link. */
     reaches: (machine: string): boolean => (machine === self ? serveHere !== undefined : links.has(machine)),
     open,
     /** Counts a request of the user, which uses this `open`, until `release`; `undefined` if the user has too many. */

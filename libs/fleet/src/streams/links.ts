@@ -22,7 +22,7 @@ type LinkOptions = {
 }
 
 const listEveryMs = 5000
-/** The wait before the next attempt doubles up to the maximum. A member of the previous release refuses every one. */
+/** The wait before the next attempt doubles up to the maximum. */
 const retryMs = { min: 500, max: 8000 }
 
 /** Runs until the signal fires. */

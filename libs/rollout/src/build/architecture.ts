@@ -39,7 +39,7 @@ const hostsOf = ({ architectures }: PlatformNeed): readonly string[] =>
 
 /**
  * Adds `MachineMetadata=fleet.arch=…`, or refuses the unit if none of its machines could run it. A unit with such a line
- * of its own is left alone, for machines that emulate. So are all units while a machine is too old to publish the key.
+ * of its own is left alone, for machines that emulate. So are all units while a machine does not publish the key.
  */
 export function withArchitecture(draft: Draft, needs: readonly PlatformNeed[], context: ArchitectureContext): Draft {
   const { machines, problems } = context

@@ -17,7 +17,7 @@ export type Problem = {
   readonly text: string
   readonly line?: string | undefined
   readonly log?: readonly string[] | undefined
-  /** The run that has failed. Absent for the result of a health check, and from agents of the previous release. */
+  /** The run that has failed. Absent for the result of a health check. */
   readonly invocation?: string | undefined
 }
 

@@ -63,7 +63,7 @@ export const findShortages = (needs: readonly Need[], machine: Machine, allocate
     return needed > freeAmount(capacity, taken) ? { resource, needed, allocated: taken, capacity } : []
   })
 
-/** A machine has none of a resource that it does not declare, but it has some memory: its fleetd is too old to say. */
+/** A machine has none of a resource that it does not declare, but it has some memory, of an unknown size. */
 export const isKnownCapacity = (resource: string, capacity: number | undefined): boolean =>
   capacity !== undefined || resource !== 'memory'
 
@@ -95,7 +95,7 @@ export function shortageText(shortage: Shortage): string {
   const { resource, needed, allocated, capacity } = shortage
   const short = shortText(resource, missingAmount(shortage))
   if (!isKnownCapacity(resource, capacity)) {
-    return `it needs ${sizeText(needed, Math.ceil)} of memory, but the machine declares none, or its fleetd is too old`
+    return `it needs ${sizeText(needed, Math.ceil)} of memory, but the machine declares none`
   }
   if (!capacity) return `${short}: the machine has none`
   const text = (amount: number, round: Rounding) => (resource === 'memory' ? sizeText(amount, round) : `${amount}`)

@@ -90,7 +90,7 @@ export const targets: readonly Target[] = [
   {
     title: 'power cut of a server until serving elsewhere, s',
     read: ({ serverCut }) => serverCut && waited(serverCut.serving),
-    // The time of commit b834ab7f on two idle cores. On other hardware, measure that package in the same run.
+    // Seconds on two idle cores.
     floor: { factor: 4.3 },
     aim: { factor: 3 },
   },
