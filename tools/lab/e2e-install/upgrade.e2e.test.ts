@@ -15,8 +15,8 @@ let cluster: GuideLab
 
 const sh = (machine: string, script: string) => cluster.sh(machine, `exec 2>&1; cd /home\n${script}`)
 /** Types a block, and gives all its output. */
-const type = (machine: string, mark: string, before = '') =>
-  cluster.type(machine, mark, new Map([[mark, `exec 2>&1; ${before}\n${blocks.get(mark) ?? 'false'}`]]))
+const type = (machine: string, mark: string) =>
+  cluster.type(machine, mark, new Map([[mark, `exec 2>&1\n${blocks.get(mark) ?? 'false'}`]]))
 /** The output of a script that must fail. */
 const refused = (machine: string, script: string) => sh(machine, `! { ${script}\n}`)
 const refusedBlock = (machine: string, mark: string) => refused(machine, `cd /root/download; ${blocks.get(mark)}`)
@@ -282,7 +282,7 @@ it('status reports a member that was forced back; without a quorum, the package 
 
 it('the older version restores the backup that the package has made', async () => {
   await type('m1', 'back:force')
-  const restored = await type('m1', 'back:restore', `cp /home/backup.key .; BACKUP=${firstBackup}`)
+  const restored = await sh('m1', `BACKUP=${firstBackup}; ${blocks.get('back:restore')?.replace('--force', '$& --yes')}`)
   await sh('m3', /echo .*cluster join.*/.exec(restored)?.[0] ?? 'false')
   const units = await sh('m3', 'fleetctl list-unit-files --fields unit')
   expect(units).toContain('site@1.service')
