@@ -67,7 +67,11 @@ function open(
     next?.answer(failure, leftMs)
     return next?.call
   }
-  const answerAll = (): (string | undefined)[] => (waiting.length === 0 ? [] : [answer(), ...answerAll()])
+  const answerAll = (): (string | undefined)[] => {
+    const calls = []
+    while (waiting.length > 0) calls.push(answer())
+    return calls
+  }
   const submit = (command: MvccCommand): void => v3.submit(command, settle)
   return { v3, clock, apply, submit, settle, settled, callers, answer, answerAll }
 }

@@ -48,11 +48,11 @@ it('a snapshot, the log after it and a dump hold both stores', async () => {
   await after.close(20)
 })
 
-it('renewals of one turn share an entry, and reads need none', async () => {
+it('renewals of a long lease in one turn share an entry, and reads need none', async () => {
   const replica = createMemoryReplica()
-  await submit(replica, { kind: 'lease-grant', id: 1n, ttlSeconds: 5 })
+  await submit(replica, { kind: 'lease-grant', id: 1n, ttlSeconds: 500 })
   const renewals = [1n, 2n, 1n].map((id) => new Promise((resolve) => replica.v3.renew(id, resolve)))
-  expect(await Promise.all(renewals)).toMatchObject([{ ttlSeconds: 5 }, { ttlSeconds: 0 }, { ttlSeconds: 5 }])
+  expect(await Promise.all(renewals)).toMatchObject([{ ttlSeconds: 500 }, { ttlSeconds: 0 }, { ttlSeconds: 500 }])
   await submit(replica, { kind: 'range', key: 'a' })
   expect(replica.proposed.map(({ kind }) => kind)).toEqual(['lease-grant', 'lease-renew'])
 })

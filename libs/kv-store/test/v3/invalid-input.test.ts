@@ -8,7 +8,7 @@ const at = { timeMs: 0 }
 
 describe('a snapshot', () => {
   // The records of docs/formats/mvcc.md, with numbers below 128.
-  const header = (revision: number, compactRevision = -1) => [1, revision, compactRevision + 1, 0]
+  const header = (revision: number, compactRevision = -1) => [1, revision, compactRevision + 1]
   const version = (modRevision: number, count = 1) => [4, 9, 0x0a, 1, 97, 0x10, 2, 0x18, modRevision, 0x20, count]
   const lease = (id: number) => [3, id, 5, 0]
   const end = [5]
