@@ -164,7 +164,7 @@ it('a plan that is out of date is refused whole', async () => {
 
 it('an apply that only adds needs restarts nothing, even on an overcommitted machine', async () => {
   const limits = 'MemoryMax=12G\nCPUQuota=50%'
-  const world = await worldWith({ 'shop/web@.service': service(limits, 'Replicas=4\nMemory=0\nCPU=0') })
+  const world = await worldWith({ 'shop/web@.service': service(limits, 'Replicas=4\nMemory=0') })
   expect(await type(world, 'apply --yes shop/')).toMatchObject({ exit: 0 })
   const invocations = async () => (await world.cluster.client.listStates({})).map(({ report }) => report?.invocation)
   const before = await invocations()

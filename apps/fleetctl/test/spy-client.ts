@@ -13,7 +13,7 @@ export type ClientSpy = {
   failWith: ((request: string) => Error | undefined) | undefined
   /** Methods that answer in place of the real client's. */
   overrides: { -readonly [Name in keyof Methods]?: Methods[Name] }
-  /** Refuses the merged log, as the fleetd of an agent does. */
+  /** Imitates a fleetd that does not merge logs. */
   lacksLogStream?: boolean
 }
 
@@ -60,7 +60,7 @@ export function spyOnClient(real: FleetClient): ClientSpy {
     client: {
       ...real,
       ...Object.fromEntries(Object.keys(methods).map((name) => [name, wrap(name as keyof Methods)])),
-      streamLogs: (...args) => (spy.lacksLogStream ? refuseLogStream() : streamLogs(...args)),
+      streamLogs: (...args) => (spy.lacksLogStream ? unsupported() : streamLogs(...args)),
       ...createHandle(async () => undefined),
     },
     requests: [],
@@ -70,8 +70,8 @@ export function spyOnClient(real: FleetClient): ClientSpy {
   return spy
 }
 
-function refuseLogStream(): never {
-  throw refusal(403, 'an agent reads only its own logs')
+function unsupported(): never {
+  throw new FleetApiError('fleet-api/unsupported', 'this daemon does not have the route')
 }
 
 /** The client's error for a request that the daemon has refused. */

@@ -41,7 +41,7 @@ async function readOnlyClusterWithLog(): Promise<World> {
   return world
 }
 
-describe('through a fleetd that refuses the merged log, without ssh', () => {
+describe('through a fleetd that does not merge logs, without ssh', () => {
   it('journal prints the log of a unit elsewhere, as journalctl would', async () => {
     const world = await readOnlyClusterWithLog()
     const { exit, stdout, stderr } = await fleetctlIn(world, ['journal', 'b'])

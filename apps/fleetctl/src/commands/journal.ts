@@ -129,7 +129,8 @@ async function printMerged(context: FleetContext, request: Request): Promise<num
     if (!isFleetApiError(error)) throw error
     const status = error.answer?.status
     // An agent reads only its own logs, but its root may reach the other machines by SSH.
-    if (status === 409 || (status === 403 && !hasFilter(request))) return undefined
+    if (error.code === 'fleet-api/unsupported' || status === 409 || (status === 403 && !hasFilter(request)))
+      return undefined
     throw error
   }
 }
