@@ -21,7 +21,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }))
 const files = join(import.meta.dirname, '../files')
 
 describe('fleet.conf', () => {
-  it('explains every option, and each line that it comments out is the default', async () => {
+  it('explains every option that is not hidden, and each line that it comments out is the default', async () => {
     const text = renderFleetConf(fleetd.options)
     const path = join(folder, 'fleet.conf')
     writeFileSync(path, text.replaceAll(/^#(?=\w+ = )/gm, ''))
@@ -30,7 +30,8 @@ describe('fleet.conf', () => {
     const defaults = Object.fromEntries(Object.entries(fleetd.options).map(([name, option]) => [name, option.default]))
     expect(read.values).toEqual(defaults)
     expect(read.warnings).toEqual([])
-    expect(new Set(Object.values(read.sources).map(({ kind }) => kind))).toEqual(new Set(['file']))
+    const unlisted = Object.entries(read.sources).flatMap(([name, { kind }]) => (kind === 'file' ? [] : [name]))
+    expect(unlisted).toEqual(Object.entries(fleetd.options).flatMap(([name, { hidden }]) => (hidden ? [name] : [])))
   })
 })
 
