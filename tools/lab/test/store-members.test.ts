@@ -11,6 +11,7 @@ import {
   type LocalCluster,
   type LocalMachine,
   listedMachines,
+  machineIdOf,
   makeLocalFolder,
   peerUrlOf,
   restartMachine,
@@ -60,7 +61,8 @@ const remove = readMarkedBlocks('store.md').get('procedure:fleetd-remove') ?? 'f
 /** Types a block of "Repair" in docs/operating.md. No systemd restarts fleetd here, so this function does. */
 async function repair(name: 'rejoin' | 'recover', machine: LocalMachine): Promise<void> {
   const line = readMarkedBlocks('operating.md').get(`repair:${name}`)?.trim() ?? 'false'
-  expect(await type(machine, `${line} --config ${machine.folder}/fleet.conf`)).toMatch(/exit 0\n$/)
+  const flags = `--config ${machine.folder}/fleet.conf --dir ${machine.folder} --machine-id ${machineIdOf(machine)}`
+  expect(await type(machine, `${line} ${flags}`)).toMatch(/exit 0\n$/)
   await killMachine(machine).catch(() => 'it is down already')
   restartMachine(cluster, machine, programs)
   // A request costs far less than the fleetctl with which the caller would poll.
