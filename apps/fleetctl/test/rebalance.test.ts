@@ -162,10 +162,11 @@ it('a plan that is out of date is refused whole', async () => {
   expect((await client.listSteps()).requests).toEqual([])
 })
 
-it('an apply that only adds needs restarts nothing, even on an overcommitted machine', async () => {
+it('an apply that takes over units adds their needs and restarts nothing, even on an overcommitted machine', async () => {
   const limits = 'MemoryMax=12G\nCPUQuota=50%'
-  const world = await worldWith({ 'shop/web@.service': service(limits, 'Replicas=4\nMemory=0') })
-  expect(await type(world, 'apply --yes shop/')).toMatchObject({ exit: 0 })
+  const world = await worldWith({ 'shop/web@.service': service(limits) })
+  for (const index of [1, 2, 3, 4])
+    expect(await type(world, `start shop/web@${index}.service`)).toMatchObject({ exit: 0 })
   const invocations = async () => (await world.cluster.client.listStates({})).map(({ report }) => report?.invocation)
   const before = await invocations()
   world.files.set('shop/web@.service', service(limits, 'Replicas=4'))
