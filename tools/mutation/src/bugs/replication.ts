@@ -445,8 +445,8 @@ export const replicationBugs: readonly Mutation[] = [
     name: 'never-expired',
     about: 'keys never expire',
     file: 'libs/kv-server/src/replica/store-machine.ts',
-    find: '= [store.nextDeadlineMs,',
-    replace: '= [undefined,',
+    find: 'nextMs: () => store.nextDeadlineMs,',
+    replace: 'nextMs: () => undefined,',
   },
   {
     name: 'watch-outlives-snapshot',
@@ -813,8 +813,8 @@ export const replicationBugs: readonly Mutation[] = [
     name: 'v3-restore-loses-lease',
     about: 'a snapshot restores a lease under another ID',
     file: 'libs/kv-store/src/v3/snapshot.ts',
-    find: 'state.leases.add(id, ttlSeconds, deadlineMs, owner)',
-    replace: 'state.leases.add(-id, ttlSeconds, deadlineMs, owner)',
+    find: 'state.addLease(id, ttlSeconds, deadlineMs)',
+    replace: 'state.addLease(-id, ttlSeconds, deadlineMs)',
   },
   {
     name: 'v3-renewal-ignored',
