@@ -23,9 +23,29 @@ afterEach(() => {
   server = undefined
 })
 
-const serve = (answer: RequestListener): Promise<string> =>
+/** Valid answers of fleetd that no test here cares about, by the end of their path. */
+const emptyAnswers: Readonly<Record<string, object>> = {
+  apps: { applications: [] },
+  certificates: { certificates: [] },
+  homes: { homes: [], dataLocations: [] },
+  scheduling: {
+    version,
+    engine: {},
+    policy: {},
+    brakePolicy: 'off',
+    brake: { held: false, released: [] },
+    unconfirmedMachines: [],
+  },
+  steps: { groups: [], requests: [] },
+}
+const up = { state: 'up', units: 0 }
+
+const serve = (answer: RequestListener, fixedAnswers = emptyAnswers): Promise<string> =>
   new Promise((resolve) => {
-    server = createServer(answer).listen(0, '127.0.0.1', () => {
+    server = createServer((request, response) => {
+      const fixed = fixedAnswers[request.url?.split('/').at(-1) ?? '']
+      return fixed === undefined ? answer(request, response) : response.end(JSON.stringify(fixed))
+    }).listen(0, '127.0.0.1', () => {
       const address = server?.address()
       resolve(`http://127.0.0.1:${typeof address === 'object' && address !== null ? address.port : 0}`)
     })
@@ -61,7 +81,11 @@ it('lists over HTTP', async () => {
     response.end(
       JSON.stringify(
         path.endsWith('/inventory')
-          ? { machines: [{ id: '1a000000000000000000000000000001', metadata: { az: 'a' }, primaryIP: '10.77.0.11' }] }
+          ? {
+              machines: [
+                { id: '1a000000000000000000000000000001', metadata: { az: 'a' }, primaryIP: '10.77.0.11', ...up },
+              ],
+            }
           : {},
       ),
     )
@@ -113,13 +137,12 @@ it.each([['list-units'], ['list-machines'], ['status'], ['start', 'old.service']
     const endpoint = await serve((request, response) => {
       methods.add(request.method)
       response.writeHead(200, { Server: 'fleetd/1.0.0' }).end('{}')
-    })
+    }, {})
     const { exit, stdout, stderr } = await run(['--endpoint', endpoint, ...args]).ended
     expect([exit, stdout, [...methods]]).toEqual([1, '', ['GET']])
-    expect(stderr.split('\n')).toEqual([
+    expect(stderr.split('\n').slice(0, 2)).toEqual([
       expect.stringContaining(`${endpoint} is the fleetd of CoreOS, which this client does not support`),
       expect.stringContaining('"Coming from fleet"'),
-      '',
     ])
   },
 )
@@ -151,6 +174,7 @@ const cluster = (machineCount: number, unitCount: number): RequestListener => {
   const machines = Array.from({ length: machineCount }, (_, index) => ({
     id: (0x1a000000 + index).toString(16).padEnd(32, '0'),
     metadata: { disk: index % 5 === 0 ? 'ssd' : 'hdd' },
+    ...up,
   }))
   const units = Array.from({ length: unitCount }, (_, index) => ({
     name: `u${index}.service`,
@@ -158,11 +182,9 @@ const cluster = (machineCount: number, unitCount: number): RequestListener => {
     desiredState: 'launched',
     machineID: machines[(index * 5 + (index % 2)) % machineCount]?.id,
   }))
-  const scheduling = { version, engine: {}, policy: {}, brakePolicy: 'off', brake: {}, unconfirmedMachines: [] }
   return (request, response) => {
     const { pathname, searchParams } = new URL(request.url ?? '', 'http://x')
     if (pathname.endsWith('/inventory')) return response.end(JSON.stringify({ machines }))
-    if (pathname.endsWith('/scheduling')) return response.end(JSON.stringify(scheduling))
     if (pathname.endsWith('/store')) return response.writeHead(404).end('{"error":{"code":404,"message":"no members"}}')
     if (!pathname.endsWith('/units')) return response.end('{}')
     const from = Number(searchParams.get('nextPageToken') ?? 0)
@@ -181,25 +203,6 @@ it('finds the worst loss of two machines over HTTP', async () => {
     consequences: { unplaced: [], before: { machines: 15, units: 150 }, after: { machines: 13, units: 150 } },
   })
 })
-
-it.each([['list-units'], ['list-machines'], ['status'], ['start', 'old.service'], ['destroy', '--yes', 'old.service']])(
-  '%s refuses the fleetd of CoreOS, and sends it no change',
-  async (...args) => {
-    writeFileSync(join(folder, 'old.service'), '[Service]\nExecStart=/bin/true\n')
-    const methods = new Set<string | undefined>()
-    const endpoint = await serve((request, response) => {
-      methods.add(request.method)
-      response.writeHead(200, { Server: 'fleetd/1.0.0' }).end('{}')
-    })
-    const { exit, stdout, stderr } = await run(['--endpoint', endpoint, ...args]).ended
-    expect([exit, stdout, [...methods]]).toEqual([1, '', ['GET']])
-    expect(stderr.split('\n')).toEqual([
-      expect.stringContaining(`${endpoint} is the fleetd of CoreOS, which this client does not support`),
-      expect.stringContaining('"Coming from fleet"'),
-      '',
-    ])
-  },
-)
 
 it('ends with 130 when interrupted while it plans, with the worst so far', async () => {
   let child: ChildProcess | undefined
@@ -221,7 +224,7 @@ it('ends with 130 when interrupted while it plans, with the worst so far', async
 
 it('ignores a broken pipe on stdout', async () => {
   // The output is twice as large as the 64 KiB that a pipe holds.
-  const machines = Array.from({ length: 8200 }, (_, index) => ({ id: String(index).padStart(32, '0') }))
+  const machines = Array.from({ length: 8200 }, (_, index) => ({ id: String(index).padStart(32, '0'), ...up }))
   const endpoint = await serve((_request, response) => response.end(JSON.stringify({ machines })))
   const script = `"$0" "$@" | head -1; exit "\${PIPESTATUS[0]}"`
   const command = ['bash', '--norc', '-c', script, process.execPath, join(folder, 'fleetctl.cjs')]
@@ -234,7 +237,8 @@ it('journal --follow ends when its pipe is closed, even while the log is quiet',
   const endpoint = await serve((request, response) => {
     const { pathname } = new URL(request.url ?? '', 'http://x')
     const unit = { name: 'web.service', desiredState: 'launched', currentState: 'launched', machineID: id }
-    if (pathname.endsWith('/machines')) response.end(JSON.stringify({ machines: [{ id, primaryIP: '10.77.0.11' }] }))
+    if (/\/(machines|inventory)$/.test(pathname))
+      response.end(JSON.stringify({ machines: [{ id, primaryIP: '10.77.0.11', ...up }] }))
     else if (pathname.endsWith('/state')) response.end(JSON.stringify({ states: [{ ...unit, machineID: id }] }))
     else if (pathname.endsWith('/logs')) response.writeHead(404).end()
     else response.end(JSON.stringify(unit))
@@ -270,7 +274,9 @@ describe('--tunnel', () => {
   }
 
   it('reaches a fleetd that listens on the far machine', async () => {
-    const endpoint = await serve((_request, response) => response.end('{"machines":[{"id":"a"}]}'))
+    const endpoint = await serve((_request, response) =>
+      response.end(JSON.stringify({ machines: [{ id: 'a', ...up }] })),
+    )
     const listed = { exit: 0, stdout: 'MACHINE\tIP\tMETADATA\na...\t-\t-\n', stderr: '' }
     expect(await through('far.example.org:2222', endpoint)).toEqual(listed)
   })

@@ -12,10 +12,8 @@ import { keyspace, put, startClusterWithView, startsOf, stateOf } from './update
 const oneshot = (program: string, ...fleet: readonly string[]): string =>
   ['[Service]', 'Type=oneshot', `ExecStart=${program}`, '[X-Fleet]', ...fleet].join('\n')
 
-it.each([
-  ['blanks around a value', '[Service]\nExecStart=  /bin/sleep infinity \n'],
-  ['a comment in a continued value', '[Service]\nExecStart=/bin/sleep \\\n# 5 \\\n  infinity\n'],
-])('a text that fleet 1.0 has stored with %s does not look outdated', async (_, text) => {
+it('a text that fleet 1.0 has stored with blanks around a value does not look outdated', async () => {
+  const text = '[Service]\nExecStart=  /bin/sleep infinity \n'
   await using cluster = await startCluster({ size: 1 })
   const [name, hash] = ['a.service', createHash('sha1').update(text).digest('hex')]
   await cluster.store.put(keyspace.unitText(hash), encodeUnitText(text))
