@@ -35,6 +35,7 @@ const emptyAnswers: Readonly<Record<string, object>> = {
     brakePolicy: 'off',
     brake: { held: false, released: [] },
     unconfirmedMachines: [],
+    nowMs: 0,
   },
   steps: { groups: [], requests: [] },
 }
