@@ -21,7 +21,7 @@ import { composeKvd } from './compose.ts'
 import { type KvdConfig, parseKvdConfig } from './config.ts'
 import { createEtcdLog, type EtcdLogger } from './etcd-log.ts'
 import { readFlags } from './flags.ts'
-import { tuneV8 } from './v8-tuning.ts'
+import { disablePretenuring } from './v8-tuning.ts'
 import { versionText } from './version.ts'
 
 type KvdLog = Logger & Pick<EtcdLogger, 'say' | 'setDebug'>
@@ -146,7 +146,7 @@ async function serve(config: KvdConfig, log: KvdLog, host: EndingHost, context: 
   const who = 'replica' in server ? 'etcdmain' : 'etcdmain: proxy'
   for (const url of config.listenClientUrls) log.say('I', `${who}: listening for client requests on ${url}`)
   log.say('I', 'embed: ready to serve client requests')
-  tuneV8()
+  disablePretenuring()
   await notifier.ready()
   await Promise.race([stopped, failed])
   log.say('N', `osutil: received ${signalTexts[host.askedBy() ?? ''] ?? 'terminated'} signal, shutting down...`)

@@ -173,16 +173,13 @@ function toSafeNumber(long: protobuf.Long): number {
 const toBigInt = ({ low, high, unsigned }: protobuf.Long): bigint =>
   (BigInt(unsigned ? high >>> 0 : high) << 32n) | BigInt(low >>> 0)
 
-/** A field for an ID. It keeps its last conversion, because that is slow, and each response names the same member. */
-const idField = (type: 'int64' | 'uint64') => (number: number) => {
-  let last = { value: 0n, wire: { low: 0, high: 0 } }
-  const toWire = (value: bigint): Pick<protobuf.Long, 'low' | 'high'> => {
-    if (value !== last.value)
-      last = { value, wire: { low: Number(BigInt.asIntN(32, value)), high: Number(BigInt.asIntN(32, value >> 32n)) } }
-    return last.wire
-  }
-  return scalar(type, 0n, { isBigInt: true, toWire, fromWire: toBigInt })(number)
-}
+const toLong = (value: bigint): Pick<protobuf.Long, 'low' | 'high'> => ({
+  low: Number(BigInt.asIntN(32, value)),
+  high: Number(BigInt.asIntN(32, value >> 32n)),
+})
+
+/** A field for an ID, which needs all 64 bits. */
+const idField = (type: 'int64' | 'uint64') => scalar(type, 0n, { isBigInt: true, toWire: toLong, fromWire: toBigInt })
 
 /** protobufjs reads a string as base64, so a caller in plain JavaScript would silently send other bytes. */
 function refuseString(value: unknown): unknown {

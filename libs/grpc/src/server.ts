@@ -15,7 +15,6 @@ import { logConnectionError } from './connection-errors.ts'
 import type { MethodHandler } from './handler.ts'
 import { ReadPacer } from './read-pacer.ts'
 import { type CallContext, Http2Call, streamWindowBytes } from './server-call.ts'
-import { createTableRenewal } from './stream-tables.ts'
 
 /** The options of `createGrpcServer`. */
 export type GrpcServerOptions = {
@@ -69,7 +68,6 @@ export function createGrpcServer(options: GrpcServerOptions): (handover: Http2Ha
     const usage = { hasHadCall: false, openCalls: 0 }
     let hasBeenUsed = true
     let session: ServerHttp2Session | undefined
-    let renewTables = ignore
     const context: CallContext = {
       ...handover,
       findHandler,
@@ -89,7 +87,6 @@ export function createGrpcServer(options: GrpcServerOptions): (handover: Http2Ha
       hasBeenUsed = true
       usage.hasHadCall = true
       reader.charge(1)
-      renewTables()
       stream.on('error', ignore)
       if (allCalls >= callsMax) {
         refusals.add('too many calls at once', address)
@@ -102,7 +99,6 @@ export function createGrpcServer(options: GrpcServerOptions): (handover: Http2Ha
     }
     server.once('session', (opened) => {
       session = opened
-      renewTables = createTableRenewal(opened)
       // Node's own listener would repeat each stream on the server.
       opened.removeAllListeners('stream').on('stream', onStream)
       logConnectionError(opened, handover, usage)
