@@ -41,8 +41,6 @@ export type SharedListenerState = {
   readonly refusals: RefusedConnectionLog
   readonly log: Logger
   readonly deadlines: DeadlineTracker<Connection>
-  /** A cache of recently parsed header blocks. Clients of the same kind send identical headers, and share one entry. */
-  readonly recentBlocks: ParsedHeaders[]
   readonly open: Set<Connection>
   guard: HostOriginCheck
   isUnix: boolean
@@ -57,8 +55,8 @@ const outputBytesMax = 64 * 1024
 const pieceBytes = 256 * 1024
 /** Up to this size, a response body is appended to its headers, because copying is cheaper than a second write. */
 const joinedBytesMax = 16 * 1024
-const recentBlocksMax = 8
-const recentBlockBytesMax = 2048
+/** A connection keeps the parsed headers of its last request up to this size, because most clients repeat them. */
+const keptBlockBytesMax = 2048
 /** Request headers above this size count against the memory budget during a streamed response, which may never end. */
 const uncountedHeadBytes = 16 * 1024
 /**
@@ -359,29 +357,20 @@ export class Connection implements EvictableConnection {
   #takeNewHead(input: Buffer, text: string, lineEnd: number, headBytes: number): boolean {
     if (headBytes > this.#context.limits.headSizeBytesMax) return this.#refuse(headersTooLarge)
     const line = parseRequestLine(text, 0, lineEnd)
-    const block = this.#blockOf(input, text, lineEnd + 2, headBytes)
+    const block = this.#parseBlock(input, lineEnd + 2, headBytes)
     if (block.kind === 'refusal') return this.#refuse(line.kind === 'refusal' ? line : block)
-    if (block.text.length <= recentBlockBytesMax) this.#block = block
+    if (block.text.length <= keptBlockBytesMax) this.#block = block
     return this.#takeHead(input, line, block, this.#from + headBytes)
   }
 
-  #blockOf(input: Buffer, text: string, from: number, to: number): ParsedHeaders | ErrorResponse {
-    const recent = this.#context.recentBlocks
-    for (const block of recent) {
-      if (block.text.length === to - from && text.startsWith(block.text, from)) return block
-    }
-    // Decode again from the buffer: a slice of `text` would keep the request line in memory while the block is cached.
+  #parseBlock(input: Buffer, from: number, to: number): ParsedHeaders | ErrorResponse {
+    // Decode again from the buffer: a slice of the request's text would keep the request line in memory with the block.
     const block = parseHeaderLines(input.toString('latin1', this.#from + from, this.#from + to))
     if (block.kind === 'refusal') return block
-    // The Host and Origin check runs only for header blocks that are not cached, so identical headers are checked once.
     const refusal = this.#context.guard((name) => findHeaderValue(block, name))
     if (refusal !== undefined) {
       this.#context.refusals.add(refusal.reason, this.#socket.remoteAddress)
       return refusal
-    }
-    if (block.text.length <= recentBlockBytesMax) {
-      if (recent.length >= recentBlocksMax) recent.pop()
-      recent.unshift(block)
     }
     return block
   }

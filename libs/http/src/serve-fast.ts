@@ -39,7 +39,6 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     refusals,
     log,
     deadlines: new DeadlineTracker<Connection>(Math.max(10, Math.min(500, Math.floor(shortestMs / 4)))),
-    recentBlocks: [],
     open: new Set(),
     guard: createHostOriginCheck(listen, listen, isTlsOnly, access),
     isUnix: listen.kind === 'unix',

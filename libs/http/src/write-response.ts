@@ -2,17 +2,9 @@
 import type { ErrorResponse } from './parse-head.ts'
 import { statusText } from './status-text.ts'
 
-const statusLines = new Map<number, string>()
-
 /** The status line with its CRLF. As in Go, an HTTP/1.0 request gets an HTTP/1.0 response. */
-export function statusLine(status: number, minorVersion: 0 | 1): string {
-  let line = statusLines.get(status)
-  if (line === undefined) {
-    line = `HTTP/1.1 ${status} ${statusText(status) || 'Unknown'}\r\n`
-    statusLines.set(status, line)
-  }
-  return minorVersion === 1 ? line : line.replace('HTTP/1.1', 'HTTP/1.0')
-}
+export const statusLine = (status: number, minorVersion: 0 | 1): string =>
+  `HTTP/1.${minorVersion} ${status} ${statusText(status) || 'Unknown'}\r\n`
 
 let dateFromMs = 0
 let dateToMs = 0

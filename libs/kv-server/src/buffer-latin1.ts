@@ -5,30 +5,17 @@ import { portableLatin1Codec } from '@cluster/prelude/internal'
 /** For fewer bytes than this, a JavaScript loop is faster than a call to `Buffer`'s native code. */
 const nativeFrom = 24
 
-/**
- * Creates a Latin-1 codec for a single caller. It caches the `Buffer` view of the last byte array, because
- * consecutive calls usually pass the same array.
- */
-export function createBufferLatin1Codec(): Latin1Codec {
-  let lastBytes: Uint8Array | undefined
-  let lastView: Buffer = Buffer.alloc(0)
-  const viewOf = (bytes: Uint8Array): Buffer => {
-    if (bytes !== lastBytes) {
-      lastView = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
-      lastBytes = bytes
-    }
-    return lastView
-  }
-  return {
-    latin1Slice: (bytes, start, end) =>
-      end - start < nativeFrom
-        ? portableLatin1Codec.latin1Slice(bytes, start, end)
-        : viewOf(bytes).toString('latin1', start, end),
-    latin1Write: (bytes, text, at) => {
-      if (text.length < nativeFrom) portableLatin1Codec.latin1Write(bytes, text, at)
-      else viewOf(bytes).write(text, at, 'latin1')
-    },
-  }
+const viewOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+
+export const bufferLatin1Codec: Latin1Codec = {
+  latin1Slice: (bytes, start, end) =>
+    end - start < nativeFrom
+      ? portableLatin1Codec.latin1Slice(bytes, start, end)
+      : viewOf(bytes).toString('latin1', start, end),
+  latin1Write: (bytes, text, at) => {
+    if (text.length < nativeFrom) portableLatin1Codec.latin1Write(bytes, text, at)
+    else viewOf(bytes).write(text, at, 'latin1')
+  },
 }
 
 /**

@@ -57,7 +57,7 @@ import { createWorkerHasher } from './auth/passwords-thread.ts'
 import { createAuthRecords } from './auth/records.ts'
 import { changeV3Auth, createV3AuthReader, root } from './auth/v3-state.ts'
 import { bootstrap, deriveInitialMembers, deriveMemberAndClusterId, type MemberSettings } from './bootstrap.ts'
-import { createBufferLatin1Codec } from './buffer-latin1.ts'
+import { bufferLatin1Codec } from './buffer-latin1.ts'
 import { defaultMember } from './defaults.ts'
 import { createEmbeddedKv } from './embedded.ts'
 import { KvServerError } from './errors.ts'
@@ -225,8 +225,8 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       entryBytesMax,
       quotaBytes: options.v3?.quotaBytes,
       txnOperationsMax: options.v3?.txnOperationsMax,
-      codec: createBufferLatin1Codec(),
-      storeOptions: { codec: createBufferLatin1Codec(), hashSeed: randomInt(2 ** 32) },
+      codec: bufferLatin1Codec,
+      storeOptions: { codec: bufferLatin1Codec, hashSeed: randomInt(2 ** 32) },
       configured: { ...defaultMember, ...options.member },
       isForcedNewCluster: options.member?.isForcedNewCluster,
       forceMarker: createForceNewClusterMarker(options.directory),

@@ -35,8 +35,6 @@ export class RaftLog {
   #applying: number
   #applied: number
   readonly #writes: PendingWrite[] = []
-  /** The last slice of entries, cached because the disk and most followers ask for the same range. */
-  #range: readonly Entry[] = nothing
 
   /** A log whose entries are all durable, and follow `base` without a gap. */
   constructor(
@@ -126,7 +124,6 @@ export class RaftLog {
   #truncate(start: number): void {
     assert(start > this.#committed, `entry ${start} is committed and stays`)
     this.#entries.length = start - this.#baseIndex - 1
-    this.#range = nothing
     this.#forgetWritesFrom(start)
   }
 
@@ -145,7 +142,6 @@ export class RaftLog {
     this.#baseIndex = index
     this.#baseTerm = term
     this.#entries = []
-    this.#range = nothing
     this.#committed = index
     // `#applied` advances only when the state machine has installed the snapshot.
     this.#applying = index
@@ -177,10 +173,7 @@ export class RaftLog {
 
   #between(start: number, end: number): readonly Entry[] {
     if (start > end) return nothing
-    const range = this.#range
-    if (range[0]?.index === start && range.length === end - start + 1) return range
-    this.#range = this.#entries.slice(start - this.#baseIndex - 1, end - this.#baseIndex)
-    return this.#range
+    return this.#entries.slice(start - this.#baseIndex - 1, end - this.#baseIndex)
   }
 
   /** Returns the entries that have not been handed out for writing yet, and records the pending write. */

@@ -39,12 +39,11 @@ const cachedMax = 4096
 
 /** Reads the auth records of a store. Decoded records are cached until the stored value changes. */
 export function createAuthRecords(store: Store): AuthRecords {
-  const flag = createFlag(store)
   const users = createCache(store, userPath, decodeUser)
   const roles = createCache(store, rolePath, decodeRole)
   return {
     get isEnabled() {
-      return flag() === 'true'
+      return store.valueOf(authEnabledKey) === 'true'
     },
     userOf: (name) => (isPathElement(name) ? users(name) : undefined),
     roleOf: (name) => (name === rootUserName ? rootRole : isPathElement(name) ? roles(name) : undefined),
@@ -59,10 +58,9 @@ export function countAuthReadsInStats(records: AuthRecords, store: Store): AuthR
     store.countRead(value !== undefined)
     return value
   }
-  const flag = createFlag(store)
   return {
     get isEnabled() {
-      return counted(flag()) === 'true'
+      return counted(store.valueOf(authEnabledKey)) === 'true'
     },
     userOf: (name) => counted(records.userOf(name)),
     roleOf: (name) => (name === rootUserName ? rootRole : counted(records.roleOf(name))),
@@ -77,43 +75,26 @@ export function countAuthReadsInStats(records: AuthRecords, store: Store): AuthR
   }
 }
 
-/** Caches the auth flag until the store's index changes, because every request needs it. */
-function createFlag(store: Store): () => ByteString | undefined {
-  let readAtIndex = -1
-  let value: ByteString | undefined
-  return () => {
-    if (store.index !== readAtIndex) {
-      value = store.valueOf(authEnabledKey)
-      readAtIndex = store.index
-    }
-    return value
-  }
-}
-
 function createCache<Value>(
   store: Store,
   pathOf: (name: ByteString) => StorePath,
   decode: (json: ByteString) => Value | undefined,
 ): (name: ByteString) => Value | undefined {
-  type Cached = { readAtIndex: number; readonly json: ByteString; readonly value: Value | undefined }
+  type Cached = { readonly json: ByteString; readonly value: Value | undefined }
   const cache = new Map<ByteString, Cached>()
   return (name) => {
     const cached = cache.get(name)
-    if (cached !== undefined && cached.readAtIndex === store.index) return cached.value
     const json = store.valueOf(pathOf(name))
     if (json === undefined) {
       cache.delete(name)
       return undefined
     }
-    if (cached !== undefined && cached.json === json) {
-      cached.readAtIndex = store.index
-      return cached.value
-    }
+    if (cached?.json === json) return cached.value
     const value = decode(json)
     // Evicts the oldest cached record.
     if (cached === undefined && cache.size >= cachedMax)
       for (const [oldest] of [...cache].slice(0, 1)) cache.delete(oldest)
-    cache.set(name, { readAtIndex: store.index, json, value })
+    cache.set(name, { json, value })
     return value
   }
 }

@@ -16,7 +16,7 @@ import {
 } from '@cluster/kv-store/v3'
 import { isClusterError } from '@cluster/prelude'
 import type { V3AuthState, V3Permission, V3User } from '../auth/v3-state.ts'
-import { createBufferLatin1Codec } from '../buffer-latin1.ts'
+import { bufferLatin1Codec } from '../buffer-latin1.ts'
 import { damagedBackup, type InputFile } from '../input-file.ts'
 import { requireKnown } from '../v3/errors.ts'
 import { toByteString } from '../v3/kv-codec.ts'
@@ -67,7 +67,7 @@ export function readEtcdBackend(file: InputFile): EtcdBackend {
   try {
     const buckets = openBoltBuckets(file)
     const meta = readNumbers(buckets('meta'))
-    const mvcc = createMvccStore({ codec: createBufferLatin1Codec() })
+    const mvcc = createMvccStore({ codec: bufferLatin1Codec })
     mvcc.load({
       // etcd finishes a scheduled compaction when it starts.
       compactRevision: Math.max(meta('finishedCompactRev') ?? -1, meta('scheduledCompactRev') ?? -1),
@@ -180,10 +180,9 @@ function* toLeaseEntries(leases: readonly Lease[]) {
 }
 
 function* toRevisionEntries(history: PinnedHistory) {
-  const codec = createBufferLatin1Codec()
   let [revision, change] = [0, 0]
   for (const encoded of history.versions()) {
-    const { key, modRevision, version } = decodeKeyValue(encoded, codec)
+    const { key, modRevision, version } = decodeKeyValue(encoded, bufferLatin1Codec)
     ;[revision, change] = [modRevision, modRevision === revision ? change + 1 : 0]
     const position = revisionKey(revision, change)
     if (version > 0) yield { key: position, value: encoded }
