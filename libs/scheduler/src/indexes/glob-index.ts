@@ -11,13 +11,14 @@ export type GlobIndex = ReturnType<typeof indexGlobs>
 export function indexGlobs(globs: Iterable<string> = []) {
   const known = new Map<string, { readonly id: number; uses: number }>()
   const byPrefix = new Map<string, Glob[]>()
-  const prefixLengths = new Map<number, PrefixLength>()
+  /** The number of globs for each length of a prefix. */
+  const prefixLengths = new Map<number, number>()
   let nextId = 0
 
   const countLength = (size: number, by: number): void => {
-    const uses = (prefixLengths.get(size)?.uses ?? 0) + by
+    const uses = (prefixLengths.get(size) ?? 0) + by
     if (uses === 0) prefixLengths.delete(size)
-    else prefixLengths.set(size, { size, uses, prefix: undefined, globs: undefined })
+    else prefixLengths.set(size, uses)
   }
 
   const acquire = (glob: string): boolean => {
@@ -51,14 +52,9 @@ export function indexGlobs(globs: Iterable<string> = []) {
     const exact = known.get(name)
     // Take the exact match only for a literal glob: one with wildcards, such as `a*`, is tested below.
     if (exact !== undefined && literalPrefix(name) === undefined) found.push(exact.id)
-    for (const length of prefixLengths.values()) {
-      if (length.size > name.length) continue
-      if (length.prefix === undefined || !name.startsWith(length.prefix)) {
-        length.prefix = name.slice(0, length.size)
-        length.globs = byPrefix.get(length.prefix)
-      }
-      if (length.globs === undefined) continue
-      for (const { id, matches } of length.globs) if (matches(name)) found.push(id)
+    for (const size of prefixLengths.keys()) {
+      if (size > name.length) continue
+      for (const { id, matches } of byPrefix.get(name.slice(0, size)) ?? []) if (matches(name)) found.push(id)
     }
     return found.length > 1 ? found.sort((one, other) => one - other) : found
   }
@@ -77,14 +73,6 @@ export function indexGlobs(globs: Iterable<string> = []) {
 }
 
 type Glob = { readonly id: number; readonly text: string; readonly matches: (name: string) => boolean }
-
-/** Caches the last lookup of globs for one prefix length. Names arrive sorted, so the prefix usually repeats. */
-type PrefixLength = {
-  readonly size: number
-  readonly uses: number
-  prefix: string | undefined
-  globs: readonly Glob[] | undefined
-}
 
 /** Compiles a glob into a matcher equal to `matchGlob`, with a fast path for the common case of a single star. */
 function globMatcher(glob: string): (name: string) => boolean {
