@@ -136,13 +136,11 @@ export async function runAuthorityLoop(options: AuthorityLoopOptions, signal: Ab
 
 /** Reads and decrypts the CA, keeps this member's copy current, and reports whether it has the key. */
 function createCaOpener({ tables, machine, machineKey, storage, signal }: Loop) {
-  let cached: { readonly text: string; readonly keyring: Keyring | undefined } | undefined
   let [savedText, reported] = ['', undefined as boolean | undefined]
   return async (): Promise<Pick<Pass, 'ca' | 'keyring'> | undefined> => {
     const ca = await readOrSeedCa(tables, storage, signal)
     const text = JSON.stringify(ca ?? null)
-    if (cached?.text !== text) cached = { text, keyring: ca && (await openKeyring(ca, machineKey)) }
-    const { keyring } = cached
+    const keyring = ca && (await openKeyring(ca, machineKey))
     const hasKey = keyring !== undefined
     if (reported !== hasKey) await tables.members.update(machine, (old) => ({ ...old, hasKey }), { signal })
     reported = hasKey

@@ -13,15 +13,10 @@ import { type SecretSetStorage, type SecretValues, withLoginFiles } from './secr
 /** The secrets of one text. */
 export type SecretSetNeeds = { readonly sha256: string; readonly names: readonly string[] }
 
-const needsByText = new WeakMap<readonly UnitOption[], SecretSetNeeds | undefined>()
-
-/** The secrets of a stored text. Cached, because every round asks for those of every unit. */
+/** The secrets of a stored text. */
 export function secretNeedsOf(options: readonly UnitOption[]): SecretSetNeeds | undefined {
-  if (!needsByText.has(options)) {
-    const { secretSet: sha256, secrets } = readFleetSettings('', options)
-    needsByText.set(options, sha256 === undefined ? undefined : { sha256, names: secrets.map(({ name }) => name) })
-  }
-  return needsByText.get(options)
+  const { secretSet: sha256, secrets } = readFleetSettings('', options)
+  return sha256 === undefined ? undefined : { sha256, names: secrets.map(({ name }) => name) }
 }
 
 /** A unit of this machine, with the sets that its texts name. */

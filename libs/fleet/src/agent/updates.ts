@@ -138,10 +138,4 @@ export function createUnitUpdates(options: UnitUpdatesOptions) {
   }
 }
 
-const fileSetByText = new WeakMap<readonly UnitOption[], string | undefined>()
-
-/** Cached, because every round asks for the file set of every unit. */
-function fileSetOf(options: readonly UnitOption[]): string | undefined {
-  if (!fileSetByText.has(options)) fileSetByText.set(options, readFleetSettings('', options).fileSet)
-  return fileSetByText.get(options)
-}
+const fileSetOf = (options: readonly UnitOption[]): string | undefined => readFleetSettings('', options).fileSet

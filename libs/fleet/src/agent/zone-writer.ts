@@ -3,7 +3,7 @@
  * written only from a complete read of the store.
  */
 import type { ZoneInstance } from '@cluster/dns/internal/zone'
-import { createTrigger, getOrCreate } from '@cluster/prelude/internal'
+import { createTrigger } from '@cluster/prelude/internal'
 import { type NameRecord, servesName } from '@cluster/rollout'
 import * as v from 'valibot'
 import type { NameMirror } from '../name-mirror.ts'
@@ -26,7 +26,6 @@ export function createZoneWriter(context: AgentContext, mirror: NameMirror, file
   const { checkpointer, events, clock, random } = context
   const trigger = createTrigger(clock)
   const pace = createPacer(writeEveryMs)
-  const rendered = new WeakMap<NameRecord, string>()
   let last = lastSeenStore(checkpointer.record())
   let hasRead = false
   let hasStoreLostData = false
@@ -51,9 +50,7 @@ export function createZoneWriter(context: AgentContext, mirror: NameMirror, file
     const current = mirror.table.names().flatMap((name) => {
       const record = mirror.table.get(name)
       kept.delete(name)
-      return record
-        ? [[name, getOrCreate(rendered, record, () => JSON.stringify(toZoneInstances(record)))] as const]
-        : []
+      return record ? [[name, JSON.stringify(toZoneInstances(record))] as const] : []
     })
     const entries = [...current, ...kept].map(([name, instances]) => `${JSON.stringify(name)}:${instances}`)
     const text = `{"names":{${entries.join(',')}}}\n`

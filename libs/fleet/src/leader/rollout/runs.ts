@@ -1,16 +1,10 @@
 /** Converts a published unit state into the planner's `Run`. Pure. */
 import { type UnitFailureReason, type UnitStatus, unitStatusOf } from '@cluster/fleet-api/browser'
 import { isExecuting } from '@cluster/fleet-api/internal'
-import { getOrCreate } from '@cluster/prelude/internal'
 import type { Problem, Run } from '@cluster/rollout'
 import { hasEnded } from '@cluster/unit-manager'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import type { UnitState } from '../../registry/codec.ts'
-
-const runs = new WeakMap<UnitState, Run>()
-
-/** The run that a state describes. */
-export const runOf = (state: UnitState): Run => getOrCreate(runs, state, () => readRun(state))
 
 /** The run of a unit on a machine. The states of a machine that cannot publish them are no data. */
 export function runOnMachine({ states, machines }: ClusterView, unit: string, machine: string): Run | undefined {
@@ -63,7 +57,8 @@ const holdReasons: readonly (UnitFailureReason['kind'] | undefined)[] = [
   'job-runs',
 ]
 
-function readRun(state: UnitState): Run {
+/** The run that a state describes. */
+export function runOf(state: UnitState): Run {
   const { report = {} } = state
   const { fetch, health, invocation, isOutdated, job, order, reason, restartLoop, restarts = 0, start } = report
   const failure = reason ?? report.lastFailure
