@@ -39,6 +39,7 @@ export async function readMemberStates(
   const term = Math.max(...heard.map((status) => status.term))
   const newest = heard.filter((status) => status.term === term)
   const latest = newest.find(({ leader }) => leader !== undefined) ?? newest[0]
+  // Not the commit index, which a member whose disk hangs still learns.
   const applied = Math.max(...heard.map((status) => status.applied))
   return members.map(({ id, name, peerUrls }, at) => {
     const status = said[at]
@@ -51,7 +52,6 @@ export async function readMemberStates(
   })
 }
 
-/** A member whose disk hangs still learns the commit index, but applies nothing. */
 /**
  * Whether a member is the only voter in its own eyes, while another member votes and does not follow it. It has then
  * returned from an old disk image, or has forced a new cluster, and its term says nothing about this one.

@@ -71,7 +71,7 @@ export function createHistoryExchange(
   send: HistoryTransport,
   links: () => readonly string[] = () => [],
 ) {
-  // The files change at any time.
+  // The files are read for each exchange, because they can change at any time.
   const credentials = async () => ({
     ...(await readMachineCredentials(storage)),
     key: await readMachineKey(storage),

@@ -1,3 +1,4 @@
+/** The informational endpoints, such as `/version`. They work without a leader. */
 import type { Exchange } from '@cluster/http'
 import { byteStringOf } from '@cluster/prelude'
 import { etcdVersion } from '../defaults.ts'

@@ -45,8 +45,8 @@ export interface MvccReplica {
     caller?: ProposalCancellation,
   ): void
   /**
-   * Renews a lease in the leader's memory. The renewal of a long lease is also an entry; concurrent
-   * renewals share one. `ttlSeconds` is 0 if there is no such lease.
+   * Renews a lease in the leader's memory. The renewal of a long lease is also an entry; concurrent renewals share one.
+   * `ttlSeconds` is 0 if there is no such lease.
    */
   renew(
     id: LeaseId,

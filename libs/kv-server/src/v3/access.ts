@@ -55,7 +55,7 @@ const onlyV2AuthError = (): GrpcError => {
   return new GrpcError('grpc/permission-denied', details, { details })
 }
 
-/** The gate decides on requests of v2 only, so its limits would not hold here. */
+/** The gate decides only on v2 requests, so it could not enforce its limits in v3. */
 const limitedClientError = (): GrpcError => {
   const details = 'etcdserver: permission denied: a client with limited rights may use only the v2 API'
   return new GrpcError('grpc/permission-denied', details, { details })
@@ -81,7 +81,7 @@ export function createAccessControl({ replica, gate, v2Auth, readState, tokens }
     if (peer === undefined) return undefined
     const limits = gate?.({ peer, method: 'POST' })
     if (limits !== undefined) {
-      // The gate is told, so that it can audit the refusal. Its verdict changes nothing.
+      // The gate is called only so that it audits the refusal; its result is ignored.
       limits({ kind: 'route', method: 'POST', path: '/v3' }, createStoreReader(replica.store))
       return limitedClientError()
     }

@@ -40,7 +40,7 @@ export function startAutoCompaction(policy: AutoCompaction, replica: Replica, ti
   const tick = (): void => {
     cancel = timers.after(intervalMs, tick)
     const revision = sample(store.revision)
-    // Revision 1 is that of an empty store, which must stay without v3 entries.
+    // Revision 1 is that of an empty store, which has nothing to compact.
     if (revision === undefined || revision <= Math.max(1, store.compactRevision) || !replica.status.isLeader) return
     replica.v3.submit({ kind: 'compact', revision }, (outcome) => {
       if (outcome.kind === 'compact') log.info('history compacted', { revision })

@@ -53,7 +53,7 @@ export type V3Context = V3Dependencies & {
   readonly header: (revision?: number) => ResponseHeaderInit
   /** @throws GrpcError if the caller may not do this */
   readonly authorize: (call: ServerCall, request: AccessRequest) => void
-  /** Like `authorize`, for a write that is no command: a member that lags catches up first. @throws GrpcError */
+  /** Like `authorize`, for a write that is not an `MvccCommand`: a member that lags catches up first. @throws GrpcError */
   readonly authorizeWrite: (call: ServerCall, request: AccessRequest) => Promise<void>
   /** Authorizes, validates and runs a command. Reads are linearizable unless `serializable`. @throws GrpcError */
   readonly submit: <Command extends MvccCommand>(command: Command, call: ServerCall) => Promise<ResultOf<Command>>

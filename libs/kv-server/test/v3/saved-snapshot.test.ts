@@ -1,3 +1,4 @@
+/** The file of `snapshot save`. The simulator restores clusters from it (tools/simulate, scenario `saved-snapshot`). */
 import { expect, it } from 'vitest'
 import { readSnapshot } from '../../src/backups.ts'
 import { readEtcdBackend } from '../../src/etcd-files/backend.ts'
