@@ -83,8 +83,8 @@ export async function checkDataDirectory(directory: string, inspection: LogInspe
     const meaning = decodeLogEntry(entry)
     if (meaning.kind === 'unknown') found(directory, `entry ${entry.index} of term ${entry.term}: ${meaning.what}`)
     if (entry.index <= (snapshot?.index ?? 0) || stores === undefined) continue
-    const { index, term } = entry
-    if (meaning.kind === 'command') applyCommand(stores, meaning.command, { index, term, timeMs: meaning.timeMs })
+    const { index } = entry
+    if (meaning.kind === 'command') applyCommand(stores, meaning.command, { index, timeMs: meaning.timeMs })
     if (meaning.kind === 'members') for (const one of meaning.commands) stores.store.apply(one, { index, timeMs: 0 })
   }
   if (stores === undefined || findings.some(({ severity }) => severity === 'error')) return { findings }

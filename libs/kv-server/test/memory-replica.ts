@@ -55,7 +55,7 @@ export function createMemoryReplica({
   const stores = { store, mvcc: createMvccStore() }
   const apply = (command: LoggedCommand): SettledProposal<LoggedOutcome> => {
     appliedIndex += 1
-    const outcome = applyCommand(stores, command, { index: appliedIndex, term: 2, timeMs: clock.nowMs })
+    const outcome = applyCommand(stores, command, { index: appliedIndex, timeMs: clock.nowMs })
     return { kind: 'applied', outcome, index: appliedIndex, term: 2 }
   }
 

@@ -32,7 +32,7 @@ function open(
   const clock = { nowMs: 0 }
   let index = 0
   const apply = (command: LoggedCommand) =>
-    applyCommand(stores, command, { index: ++index, term: 1, timeMs: clock.nowMs })
+    applyCommand(stores, command, { index: ++index, timeMs: clock.nowMs })
   for (const command of [currentMember, ...commands]) apply(command)
   type Answer = (failure: ProposalFailure | undefined, leftMs: number | undefined) => void
   const waiting: { readonly call: string; readonly answer: Answer }[] = []

@@ -19,7 +19,7 @@ function open(...commands: LoggedCommand[]) {
   const counts = { entries: 0, compactions: 0 }
   const machine = createStoreStateMachine(stores, { storeOptions: {}, onCompacted: () => counts.compactions++ })
   const apply = (command: LoggedCommand, timeMs = 0) =>
-    machine.apply(command, { index: ++counts.entries, term: 1, timeMs })
+    machine.apply(command, { index: ++counts.entries, timeMs })
   for (const command of commands) apply(command)
   return { ...stores, ...machine, apply, counts }
 }

@@ -1,10 +1,8 @@
 /** The interfaces that an application implements: the replicated state, and the encoding of commands. */
 
-/** A command's log index, term and timestamp, which are the same on all members. */
+/** A command's log index and timestamp, which are the same on all members. */
 export type CommandIndexAndTime = {
   readonly index: number
-  /** The Raft term of its entry. It grows whenever a leader is elected. */
-  readonly term: number
   /** The cluster's time when the command was proposed, in ms since 1970. Use it instead of a clock. */
   readonly timeMs: number
 }

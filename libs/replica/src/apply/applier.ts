@@ -71,7 +71,7 @@ export class Applier<Command, Outcome> {
       const waiter = proposals.take(number)
       const index = firstIndex + at
       try {
-        const outcome = machine.apply(waiter.command, { index, term, timeMs: waiter.timeMs })
+        const outcome = machine.apply(waiter.command, { index, timeMs: waiter.timeMs })
         this.#index = index
         membership.noteCommand(origin, waiter.timeMs)
         onCommand(index, number, waiter.timeMs)
@@ -100,7 +100,7 @@ export class Applier<Command, Outcome> {
       case entryKind.command: {
         const timeMs = readProposalTimeMs(view, offset + entryRecordHeaderBytes)
         time.notBefore(timeMs)
-        machine.apply(this.#decode(record, index), { index, term, timeMs })
+        machine.apply(this.#decode(record, index), { index, timeMs })
         membership.noteCommand(readProposerProcessId(view, offset + entryRecordHeaderBytes), timeMs)
         onCommand(index, readProposalSequence(view, offset + entryRecordHeaderBytes), timeMs)
         break

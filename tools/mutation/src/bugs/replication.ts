@@ -221,8 +221,8 @@ export const replicationBugs: readonly Mutation[] = [
     name: 'own-clock',
     about: 'each member applies a write at the time that its own clock shows',
     file: 'libs/replica/src/apply/applier.ts',
-    find: 'machine.apply(this.#decode(record, index), { index, term, timeMs })',
-    replace: 'machine.apply(this.#decode(record, index), { index, term, timeMs: time.nowMs() })',
+    find: 'machine.apply(this.#decode(record, index), { index, timeMs })',
+    replace: 'machine.apply(this.#decode(record, index), { index, timeMs: time.nowMs() })',
   },
   {
     name: 'clock-goes-back',
