@@ -712,7 +712,7 @@ const storeMember = wireObject({
   peerUrls: withWireName('peerURLs', stringArray),
   problems: withOpenApiDescription('Health problems that the member reports, a sentence each', v.optional(stringArray)),
   silence: withOpenApiDescription(
-    'Why it has no state although its machine answers: a certificate is refused, its store is not open, or is from the past',
+    'Why it has no state although its machine answers: a certificate is refused, its peer port is closed, or it is from the past',
     v.optional(v.picklist(['certificate', 'no-store', 'stale'])),
   ),
   stall: withOpenApiDescription(

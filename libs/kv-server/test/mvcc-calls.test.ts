@@ -31,8 +31,7 @@ function open(
   const stores = { store: createStore(), mvcc: createMvccStore() }
   const clock = { nowMs: 0 }
   let index = 0
-  const apply = (command: LoggedCommand) =>
-    applyCommand(stores, command, { index: ++index, timeMs: clock.nowMs })
+  const apply = (command: LoggedCommand) => applyCommand(stores, command, { index: ++index, timeMs: clock.nowMs })
   for (const command of [currentMember, ...commands]) apply(command)
   type Answer = (failure: ProposalFailure | undefined, leftMs: number | undefined) => void
   const waiting: { readonly call: string; readonly answer: Answer }[] = []

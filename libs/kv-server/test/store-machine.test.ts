@@ -18,8 +18,7 @@ function open(...commands: LoggedCommand[]) {
   const stores = { store: createStore(), mvcc: createMvccStore() }
   const counts = { entries: 0, compactions: 0 }
   const machine = createStoreStateMachine(stores, { storeOptions: {}, onCompacted: () => counts.compactions++ })
-  const apply = (command: LoggedCommand, timeMs = 0) =>
-    machine.apply(command, { index: ++counts.entries, timeMs })
+  const apply = (command: LoggedCommand, timeMs = 0) => machine.apply(command, { index: ++counts.entries, timeMs })
   for (const command of commands) apply(command)
   return { ...stores, ...machine, apply, counts }
 }

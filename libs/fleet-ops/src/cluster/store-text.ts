@@ -10,7 +10,8 @@ export const storeMemberAddress = ({ id, peerUrls }: FleetStoreMember): string =
 export const silenceTexts: Readonly<Record<NonNullable<FleetStoreMember['silence']>, string>> = {
   stale: 'has returned with data from the past',
   certificate: 'answers, but refuses our certificate, or has one that is not valid here: compare the clocks',
-  'no-store': 'answers, but its store is empty, waits or has failed',
+  'no-store':
+    'answers, but not at its peer port: its store is empty, waits or has failed, or a firewall rejects that port',
 }
 
 /** The last resort without a quorum. */
@@ -27,7 +28,7 @@ export function describeStoreMember(member: FleetStoreMember): string {
 
 function describeRole({ name, votes, leads, behind, silence, stall }: FleetStoreMember): string {
   if (silence === 'stale') return 'from the past'
-  if (silence !== undefined) return silence === 'certificate' ? 'certificate refused' : 'has no open store'
+  if (silence !== undefined) return silence === 'certificate' ? 'certificate refused' : 'peer port refused'
   if (behind === undefined) return name === '' ? 'has not started' : 'does not answer'
   if (stall !== undefined) return stall === 'log' ? 'cannot write its log' : 'reaches no leader'
   if (leads) return 'leads'

@@ -70,7 +70,8 @@ async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly 
     const urls = current.length > 0 ? current : given
     const parts = (await Promise.all(urls.map((url) => dial(probe, url, '/health', tls)))).flat()
     if (setting('etcd_servers') !== '') return parts
-    const hint = 'this machine is in no cluster: paste the line of a join token, or make a new one: fleetctl cluster init'
+    const hint =
+      'this machine is in no cluster: paste the line of a join token, or make a new one: fleetctl cluster init'
     return parts.map((part) =>
       part.state === 'error' && part.about === 'store' ? { ...part, kind: 'no-cluster', hint } : part,
     )
