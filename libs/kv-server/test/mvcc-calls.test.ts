@@ -4,14 +4,12 @@ import { createMvccStore, growthBytesOf, type MvccCommand, type Operation } from
 import { silentLogger } from '@cluster/prelude'
 import type { ProposalCancellation, ProposalFailure } from '@cluster/replica/internal/parts'
 import { describe, expect, it } from 'vitest'
-import { publishMemberCommand } from '../src/membership.ts'
 import { setCommand } from '../src/replica/commands.ts'
 import { createMvccReplica, type MvccReplicaOptions } from '../src/replica/mvcc-replica.ts'
 import { applyCommand } from '../src/replica/store-machine.ts'
 import type { LoggedCommand } from '../src/replica/stores.ts'
 import { createMemoryReplica } from './memory-replica.ts'
 
-const currentMember = publishMemberCommand('a1', { name: 'new', clientUrls: [] })
 const put = (key: string, valueBytes = 1) => ({ kind: 'put', key, value: new Uint8Array(valueBytes) }) as const
 const copy = (key: string) => ({ ...put(key, 0), ignoreValue: true })
 const txn = (success: Operation[], failure: Operation[] = []): Operation => ({
@@ -32,7 +30,7 @@ function open(
   const clock = { nowMs: 0 }
   let index = 0
   const apply = (command: LoggedCommand) => applyCommand(stores, command, { index: ++index, timeMs: clock.nowMs })
-  for (const command of [currentMember, ...commands]) apply(command)
+  for (const command of commands) apply(command)
   type Answer = (failure: ProposalFailure | undefined, leftMs: number | undefined) => void
   const waiting: { readonly call: string; readonly answer: Answer }[] = []
   const [settled, callers]: [unknown[], (ProposalCancellation | undefined)[]] = [[], []]
