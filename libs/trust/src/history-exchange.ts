@@ -71,12 +71,15 @@ export function createHistoryExchange(
   send: HistoryTransport,
   links: () => readonly string[] = () => [],
 ) {
-  // The files are read for each exchange, because they can change at any time.
-  const credentials = async () => ({
-    ...(await readMachineCredentials(storage)),
-    key: await readMachineKey(storage),
-    links: links(),
-  })
+  // Any client of the join port can start an exchange, and parsing the files would be the larger part of its cost.
+  let cached: { readonly texts: string; readonly parsed: ReturnType<typeof parse> } | undefined
+  const parse = async () => ({ ...(await readMachineCredentials(storage)), key: await readMachineKey(storage) })
+  const credentials = async () => {
+    const parts = ['certificate', 'authorities', 'revoked', 'key'] as const
+    const texts = (await Promise.all(parts.map((part) => storage.read(part)))).join()
+    if (cached?.texts !== texts) cached = { texts, parsed: parse() }
+    return { ...(await cached.parsed), links: links() }
+  }
   const seal = async (message: Message): Promise<string> => {
     const own = await credentials()
     return JSON.stringify(signStatement(JSON.stringify(message), own, own.key))
