@@ -9,7 +9,6 @@ export const connectionWords: Readonly<Record<Connection['kind'], string>> = {
   loading: 'Connecting',
   live: 'Live',
   paused: 'Catching up',
-  unsupported: 'Unsupported fleetd',
   'store-away': 'The store is unavailable',
   disconnected: 'No connection',
   refused: 'Not signed in',

@@ -9,9 +9,9 @@ export type Connection =
   | {
       /**
        * `store-away`: fleetd answers and cannot read its store. `refused`: fleetd or the proxy rejects the caller.
-       * `unsupported`: this fleetd cannot feed a replica. `paused`: the session has resumed, and is slow to catch up.
+       * `paused`: the session has resumed, and is slow to catch up.
        */
-      readonly kind: 'store-away' | 'disconnected' | 'refused' | 'unsupported' | 'paused'
+      readonly kind: 'store-away' | 'disconnected' | 'refused' | 'paused'
       /** The problem and its remedy, one line each. */
       readonly lines: readonly string[]
       /** When the replica was last known to be current, by the session's clock. Absent if it never was. */

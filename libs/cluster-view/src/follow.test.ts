@@ -6,9 +6,9 @@ import { createFollower } from './follow.ts'
 const text = '[Service]\nExecStart=/bin/sleep infinity\n'
 
 /** A follower of the first machine, whose clock is wrong by an hour, over a network that the test controls. */
-async function follow(options: TestClusterOptions = { machines: 2 }, reply?: FleetTransport) {
+async function follow(options: TestClusterOptions = { machines: 2 }) {
   const cluster = await createTestCluster(options)
-  const network = { open: 0, received: '', isSilent: false, sleptMs: 0, reply }
+  const network = { open: 0, received: '', isSilent: false, sleptMs: 0, reply: undefined as FleetTransport | undefined }
   const direct = createInProcessTransport((request) => cluster.machine(0).fleet().api(request))
   const transport: FleetTransport = async (request) => {
     const response = await (network.reply ?? direct)(request)
@@ -149,7 +149,7 @@ it('says why it cannot reconnect', async () => {
   await using test = await follow()
   const kinds = [
     [401, 'refused'],
-    [404, 'unsupported'],
+    [404, 'disconnected'],
     [403, 'refused'],
     [502, 'disconnected'],
   ] as const
@@ -159,10 +159,4 @@ it('says why it cannot reconnect', async () => {
     test.network.reply = replyWith(status)
     await test.becomes(kind)
   }
-})
-
-it('names a fleetd without a watch', async () => {
-  await using test = await follow({ machines: 2 }, replyWith(404))
-  await test.becomes('unsupported')
-  expect(JSON.stringify(test.follower.connection())).toContain('this fleetd has no watch')
 })

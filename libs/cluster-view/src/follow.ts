@@ -103,14 +103,8 @@ const storeAway = (reasons: readonly string[] = []): Failure => ({
   lines: ['fleetd answers, but cannot reach its store', ...reasons, 'see what is wrong with: fleetctl status'],
 })
 
-const withoutWatch: Failure = {
-  kind: 'unsupported',
-  lines: ['this fleetd has no watch', 'open the console on a member of the cluster'],
-}
-
 function failureOf(error: unknown): Failure {
   const { code, answer } = isFleetApiError(error) ? error : { code: undefined, answer: undefined }
-  if (code === 'fleet-api/unsupported') return withoutWatch
   if (isStoreAway(error)) return storeAway(answer?.reasons)
   const isRefused = code === 'fleet-api/session-ended' || answer?.status === 401 || answer?.status === 403
   const [first = '', ...others] = describeError(error)
