@@ -132,16 +132,12 @@ describe('the configuration', () => {
     await expect(read(argv)).rejects.toThrow(words)
   })
 
-  it.each([
-    ['systemd-user', 'unit_manager = process'],
-    ['store-joins', 'fleetctl token create --store'],
-    ['store-force-new-cluster', 'fleetctl cluster recover'],
-  ])('refuses --%s with a remedy, unless it is off', async (flag, remedy) => {
-    await expect(read([`--${flag}`])).rejects.toThrow(remedy)
-    await check([`--${flag}=false`])
+  it('refuses --systemd-user with a remedy, unless it is off', async () => {
+    await expect(read(['--systemd-user'])).rejects.toThrow('unit_manager = process')
+    await check(['--systemd-user=false'])
     const help = await readConfig(configDeclaration, { argv: ['--help'], environment: {} })
     expect(JSON.stringify(help)).toContain('--store-dir')
-    expect(JSON.stringify(help)).not.toContain(flag)
+    expect(JSON.stringify(help)).not.toContain('systemd-user')
   })
 
   it('warns about options that have no effect', async () => {

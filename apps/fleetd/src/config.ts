@@ -42,14 +42,6 @@ const unitManagers = ['systemd', 'process'] as const
 /** The overlay types, which flannel calls backends. */
 const overlays = ['none', 'vxlan', 'host-gw', 'udp'] as const
 
-/** A switch that selected a way to run fleetd. An old file may still turn it off; turning it on is an error. */
-const removedSwitch = (remedy: string) =>
-  booleanFlag({
-    help: 'removed',
-    hidden: true,
-    validate: (isOn) => (isOn ? `this option is removed; ${remedy}` : undefined),
-  })
-
 const options = {
   verbosity: numberFlag({ help: 'above 0: debug messages', default: 0 }),
   etcdServers: quotedListFlag({
@@ -81,8 +73,6 @@ const options = {
     help: 'with trust_dir: the members when this machine joined, as https://HOST:PORT; "fleetctl cluster" writes it',
   }),
   peerAddress: stringFlag({ help: 'which of peers this fleetd is; "fleetctl cluster" writes it' }),
-  storeJoins: removedSwitch('to add a member, paste the line of "fleetctl token create --store" there'),
-  storeForceNewCluster: removedSwitch('to go on with this member alone, run "fleetctl cluster recover"'),
   etcdKeyPrefix: stringFlag({ help: 'prefix of the keys of the cluster in the store', default: `${defaultPrefix}/` }),
   etcdRequestTimeout: numberFlag({
     help: 'seconds to wait for an answer of the store',
@@ -172,7 +162,13 @@ const options = {
   }),
   processEnvironment: mapFlag({ help: 'environment variables for all units with unit_manager = process' }),
   unitsDirectory: pathFlag({ help: 'directory for unit files', default: `${defaultUnitsDirectory}/` }),
-  systemdUser: removedSwitch('to run units without root, set unit_manager = process'),
+  // A fleet.conf of fleet 1.0 may turn this option off.
+  systemdUser: booleanFlag({
+    help: 'not supported',
+    hidden: true,
+    validate: (isOn) =>
+      isOn ? "a user's systemd is not supported; to run units without root, set unit_manager = process" : undefined,
+  }),
   verifyUnits: booleanFlag({ help: 'no effect; kept so that old files work' }),
   authorizedKeysFile: pathFlag({ help: 'no effect; kept so that old files work' }),
   listen: quotedListFlag({
