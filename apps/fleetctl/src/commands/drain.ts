@@ -93,9 +93,8 @@ export const command = defineFleetCommand({
   completionsFrom: machineCompletionArgs,
   errorPrefix: 'Error reading the cluster: ',
   run: async (context, { args, flags, given }) => {
-    const { fleet, signal } = context
     if (args.length === 0) return printUsage(context, 'Name one machine or more', 'drain 1a000000')
-    const [snapshot] = await Promise.all([readMirror(context), fleet.listCordons(signal)])
+    const snapshot = await readMirror(context)
     const found = unwrapOrThrow('Nothing done: ', findMachines(args, snapshot.knownMachines, findUpMachine))
     const ids = found.map(({ id }) => id)
     const named = ids.map((id) => machineLabel(id, snapshot.knownMachines, flags)).join(', ')

@@ -83,8 +83,7 @@ export const command = defineFleetCommand({
       const timeoutMs = given.timeout ? timeoutMsOf(flags) : undefined
       return await transferData(context, flags, { kind: 'move', unit: typed, machine, timeoutMs })
     }
-    const { fleet, signal } = context
-    const [snapshot] = await Promise.all([readMirror(context), fleet.listSteps(signal)])
+    const snapshot = await readMirror(context)
     const found = machine === undefined ? undefined : findUpMachine(machine, snapshot.knownMachines)
     const to = found && unwrapOrThrow('Nothing done: ', found).id
     const argument = await requireOneUnit(context, typed)

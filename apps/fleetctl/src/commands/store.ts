@@ -196,7 +196,7 @@ async function untilStore(
     return printErrorLines(context, `Not finished after ${flags.timeout} s; the member is removed`)
   } catch (error) {
     if (isInterruption(error)) {
-      printStderr(context, `Interrupted. The member is removed`)
+      printStderr(context, 'Interrupted; the member is removed')
       return exitCodes.interrupted
     }
     if (ifGone === undefined || !isClusterError(error))

@@ -21,7 +21,7 @@ export const defineCordonCommand = (verb: 'cordon' | 'uncordon', remark: string,
     run: async (context, { args, flags }) => {
       const { io, fleet, signal } = context
       if (args.length === 0) return printUsage(context, 'Name one machine or more', `${verb} 1a000000`)
-      const [known] = await Promise.all([readKnownMachines(context), fleet.listCordons(signal)])
+      const known = await readKnownMachines(context)
       const ids = unwrapOrThrow('Nothing done: ', findMachines(args, known)).map(({ id }) => id)
       const mayAsk = flags.dryRun || verb === 'uncordon'
       const ended = mayAsk ? await confirm(context, flags, () => preview(context, verb, ids)) : undefined
