@@ -132,7 +132,7 @@ export function failureEventToError(event: SubmitEvent | RestartEvent | StopEven
     case 'not-restartable':
       return refused(`cannot restart ${event.unit}: it is on no machine`, 'start it')
     case 'stop-refused':
-      return refused(`cannot stop ${event.unit}: fleet did not start it`)
+      return refused(`cannot stop ${event.unit}: it is not loaded`)
     case 'steps-halted':
       return new FleetOpsError('fleet-ops/start-failed', renderUpdateFailure(event.failure).join('\n  '))
     case 'steps-pending': {

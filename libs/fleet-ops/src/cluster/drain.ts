@@ -16,7 +16,7 @@ export type DrainEvent =
   | ({ readonly kind: 'draining' } & DrainState)
   | TransferEvent
   | { readonly kind: 'transfer-ended'; readonly outcome: TransferOutcome }
-  /** The unit stays with its data. `reason` is fleetd's, with the remedy on a second line. */
+  /** The unit stays with its data. `answer` is fleetd's reply, with its refusals. */
   | { readonly kind: 'transfer-refused'; readonly unit: string; readonly answer: FleetErrorResponse }
 
 /** The options of `drain`. */

@@ -178,7 +178,8 @@ export function createRegistration(options: RegistrationOptions) {
     const nowMs = clock.monotonicMs()
     const isFirst = refusedSinceMs === undefined
     refusedSinceMs ??= nowMs
-    if (isFirst) expiredMs = nowMs + Math.max(ttlSeconds, Math.min(found?.ttlSeconds ?? 0, leftoverTtlSecondsMax)) * 1000
+    if (isFirst)
+      expiredMs = nowMs + Math.max(ttlSeconds, Math.min(found?.ttlSeconds ?? 0, leftoverTtlSecondsMax)) * 1000
     const isAlive = nowMs > expiredMs + 1000
     if (isDisplaced || (!isFirst && !isAlive)) return
     isDisplaced = isAlive

@@ -146,7 +146,7 @@ export async function checkRevisionFiles(
   return { kind: 'invalid', refusal: { kind: 'too-large', limit: 'files', count: totalBytes, max } }
 }
 
-/** The quota, the cluster version and `status` go by `sources` alone. */
+/** The quota and `status` go by `sources` alone. */
 function checkListed({ sources }: Revision, lists: readonly (readonly FileEntry[])[]): RefusalFact | undefined {
   const sizes = new Map(sources.filter(isLargeFile).map(({ sha256, sizeBytes }) => [sha256, sizeBytes]))
   const unlisted = lists.flat().find((file) => isLargeFile(file) && sizes.get(file.sha256) !== file.sizeBytes)

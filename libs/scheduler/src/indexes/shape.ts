@@ -166,7 +166,7 @@ function idsOf(patterns: readonly string[], idOf: (glob: string) => number | und
 const keyOfNames = (machineId: string | undefined, machineOf: readonly string[]): string =>
   `${machineId === undefined ? '' : keyOfText(machineId)},${keyOfTexts(machineOf)}`
 
-/** The home, the keys that need the agent, and required labels. Like the requirements, they decide which machines fit. */
+/** The home and the required labels. Like the requirements, they decide which machines fit. */
 function keyOfRestrictions({ settings, constraints }: Unit): string {
   if (constraints?.home === undefined && !settings?.secretOnly && !settings?.machineLabels) return ''
   const homes = constraints?.home === undefined ? [] : [constraints.home.machine, constraints.move?.to ?? '']

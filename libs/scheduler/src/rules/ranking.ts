@@ -86,7 +86,9 @@ function withFollowers(units: readonly UnitEntry[]): readonly UnitEntry[] {
 function obstaclesFor({ rankOnly, domains }: ClusterModel, together: readonly UnitEntry[]): Preferences['obstaclesOn'] {
   if (together.length === 1 && !together.some(hasPorts)) return undefined
   const ports = together.flatMap(expectedPorts)
-  const needy = together.slice(1).filter(({ unit: { settings } }) => settings?.secretOnly || settings?.machineLabels || settings?.maxPer)
+  const needy = together
+    .slice(1)
+    .filter(({ unit: { settings } }) => settings?.secretOnly || settings?.machineLabels || settings?.maxPer)
   const coming = together.filter(({ isGlobal, liveMachine }) => !isGlobal && liveMachine === undefined)
   const needsOf = (some: readonly UnitEntry[]) => hardNeeds(sumNeeds(some.map(({ unit }) => unit)), rankOnly)
   const [needsNow, needsLater] = [needsOf(coming.filter(({ isWanted }) => isWanted)), needsOf(coming)]
