@@ -231,7 +231,11 @@ export const agentUnitReportSchema = wireObject({
     v.optional(unitReason),
   ),
   machineText: withOpenApiDescription(
-    "The hash of the text that this machine should have, if it is not that of the unit's options, as during the update of a global unit",
+    "The hash of the text that an update gives a global unit on this machine, instead of the unit's own",
+    optionalString,
+  ),
+  optionsHash: withOpenApiDescription(
+    "The hash that a client computes from the options of the loaded text, if it is not the state's hash",
     optionalString,
   ),
   ports: withOpenApiDescription('The numbers of its ports, by name', v.optional(v.record(v.string(), v.number()))),

@@ -146,8 +146,8 @@ type Unit = UnitStatusInput['unit']
 
 /** The kind of a unit whose machine does not have the registry's text yet, unless a reason explains that. */
 function kindOfPendingText({ hash, report = {} }: State, unit: Unit, run: UnitStatusKind): UnitStatusKind | undefined {
-  const { fetch, reason, machineText: wanted = unit?.hash } = report
-  if (unit?.hash === undefined || hash === wanted) return undefined
+  const { fetch, reason, optionsHash, machineText: wanted = unit?.hash } = report
+  if (unit?.hash === undefined || hash === wanted || optionsHash === wanted) return undefined
   if (reason !== undefined) return run === 'waiting' || run === 'restarting' || run === 'failed' ? run : 'outdated'
   return fetch?.hash === wanted && fetch?.reason === undefined ? 'pulling' : 'outdated'
 }

@@ -43,8 +43,8 @@ const report = {
   checked: below('report', 'ports order'),
   own: below(
     'report',
-    `fetch.hash hasEnded health.status inspecting invocation job.kind job.result outdated machineText restarts start.status
-    start.outcome startedAtMs stoppedByTarget timer.nextElapseMs wasStopped ${below(reasons, 'kind')}`,
+    `fetch.hash hasEnded health.status inspecting invocation job.kind job.result outdated machineText optionsHash restarts
+    start.status start.outcome startedAtMs stoppedByTarget timer.nextElapseMs wasStopped ${below(reasons, 'kind')}`,
   ),
   shown: below(
     'report',

@@ -2,6 +2,7 @@
 import { type FleetUnitState, isUnitRunning } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents, StartEvent } from '../events.ts'
+import { hasText } from '../wait/start-outcome.ts'
 import { type StartingUnit, waitForStart } from '../wait/wait-for-start.ts'
 import { waitForSteps } from '../wait/wait-for-steps.ts'
 import { relaunch } from './relaunch.ts'
@@ -90,8 +91,7 @@ async function* ensureActive(
 }
 
 const isUnconfirmed = (state: FleetUnitState, hash: string): boolean =>
-  state.hash !== (state.report?.machineText ?? hash) ||
-  (isUnitRunning(state) && state.report?.start?.status !== 'succeeded')
+  !hasText(state, hash) || (isUnitRunning(state) && state.report?.start?.status !== 'succeeded')
 
 /** systemd reports a service as active once it is forked, so also wait for the agent's result of the start. */
 const hasStarted = (state: FleetUnitState): boolean => isUnitRunning(state) && state.report?.start?.status !== 'pending'

@@ -59,7 +59,7 @@ export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartO
       return { kind: 'failed', reason: fetch.reason }
     }
     if (loadState === 'stub') return undefined
-    if (expectedHash !== undefined && state.hash !== (report.machineText ?? expectedHash)) return undefined
+    if (expectedHash !== undefined && !hasText(state, expectedHash)) return undefined
     if ((report.reason?.kind === 'name-taken' || isMachineLacking(report.reason)) && !isUnitRunning(state)) {
       refusedSinceMs ??= elapsedMs
       if (elapsedMs - refusedSinceMs < refusalGraceMs) return undefined
@@ -82,6 +82,10 @@ export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartO
     return reportedOutcome(state)
   }
 }
+
+/** Whether a machine has loaded the text whose options have this hash, or the text that an update gives it instead. */
+export const hasText = ({ hash, report }: FleetUnitState, expectedHash: string): boolean =>
+  [hash, report?.optionsHash].includes(report?.machineText ?? expectedHash)
 
 function reportedOutcome(state: FleetUnitState): StartOutcome | undefined {
   const { start, reason } = state.report ?? {}

@@ -172,7 +172,8 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
         restartLoop,
         lastFailure:
           isRestartRecent && history?.failedAtRestarts === counted.restarts - 1 ? history.lastFailure : undefined,
-        machineText: machineTextHash(view, unit, machine) ?? (stored && hashOfIrregularText(stored)),
+        machineText: machineTextHash(view, unit, machine),
+        optionsHash: stored && runtime?.hash === stored.hash ? differingOptionsHash(stored) : undefined,
         timer: runtime?.timer && withEarlierTrigger(runtime.timer, view.records.timerStamp.get(unit)),
         ...(runtime && readHealth(unit, runtime)),
       }
@@ -266,7 +267,9 @@ const hashByOptions = new WeakMap<readonly UnitOption[], string>()
 
 /**
  * Clients compute a unit's hash from its options. fleet 1.0 may have stored a text with another hash, such as one with
- * blanks around a value (docs/rules/fleet.md trap 54). The report then names that hash, or the unit would look outdated.
+ * blanks around a value (docs/rules/fleet.md trap 54). The report then has the clients' hash, or the unit would look outdated.
  */
-const hashOfIrregularText = ({ hash, options }: RegistryUnit): string | undefined =>
-  getOrCreate(hashByOptions, options, () => hashOptions(options)) === hash ? undefined : hash
+function differingOptionsHash({ hash, options }: RegistryUnit): string | undefined {
+  const optionsHash = getOrCreate(hashByOptions, options, () => hashOptions(options))
+  return optionsHash === hash ? undefined : optionsHash
+}

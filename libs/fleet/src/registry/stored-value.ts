@@ -140,6 +140,7 @@ function sanitizeUnitReport(report: AgentUnitReport): AgentUnitReport {
     isStoppedByTarget: report.isStoppedByTarget,
     isOutdated: report.isOutdated,
     machineText: lineOf(report.machineText),
+    optionsHash: lineOf(report.optionsHash),
     ports: ports && Object.fromEntries(Object.entries(ports).map(([name, port]) => [sanitizeLine(name), port])),
     // `JSON.parse` reads 1e999 as Infinity, which the API would send as `null`, and no client could decode.
     startedAtMs: Number.isFinite(startedAtMs) ? startedAtMs : undefined,
