@@ -42,7 +42,9 @@ it('one machine: install, start a unit, remove, purge', async () => {
   expect(await lab.run('m1', ['find', '/run/systemd/system', '-name', 'hello.service'])).toBe('')
   expect(await readUnitState(lab, 'm1', 'hello.service')).toMatchObject({ activeState: 'inactive' })
   expect(await lab.run('m1', ['ls', '/etc/fleet'])).toBe('fleet.conf\n')
-  expect((await lab.run('m1', ['ls', '/var/lib/fleet'])).split('\n')).toEqual(expect.arrayContaining(['store', 'trust']))
+  expect((await lab.run('m1', ['ls', '/var/lib/fleet'])).split('\n')).toEqual(
+    expect.arrayContaining(['store', 'trust']),
+  )
   await lab.run('m1', ['apt-get', 'purge', '-y', 'cluster'])
   const places = ['/etc/fleet', '/etc/kvd', '/var/lib/kvd', '/var/lib/fleet', '/var/cache/cluster', '/usr/lib/cluster']
   expect((await lab.exec('m1', ['ls', '-d', ...places])).stdout).toBe('')

@@ -282,7 +282,10 @@ it('status reports a member that was forced back; without a quorum, the package 
 
 it('the older version restores the backup that the package has made', async () => {
   await type('m1', 'back:force')
-  const restored = await sh('m1', `BACKUP=${firstBackup}; ${blocks.get('back:restore')?.replace('--force', '$& --yes')}`)
+  const restored = await sh(
+    'm1',
+    `BACKUP=${firstBackup}; ${blocks.get('back:restore')?.replace('--force', '$& --yes')}`,
+  )
   await sh('m3', /echo .*cluster join.*/.exec(restored)?.[0] ?? 'false')
   const units = await sh('m3', 'fleetctl list-unit-files --fields unit')
   expect(units).toContain('site@1.service')

@@ -8,6 +8,15 @@ const setupTest = 'tools/package/test/setup.test.ts'
 
 export const upgradeBugs: readonly PlantedBug[] = [
   {
+    name: 'feature-ignores-one-machine',
+    about: 'A new feature is admitted while a single machine lacks it.',
+    promise: ['ARCHITECTURE.md', 'A feature is accepted while a machine of the cluster lacks it'],
+    file: 'libs/fleet/src/registry/cluster-version.ts',
+    find: 'if (machines.length > 0) return { feature, machines }',
+    replace: 'if (machines.length > 1) return { feature, machines }',
+    test: [versionTest, 'refuses a feature while a machine lacks it'],
+  },
+  {
     name: 'feature-ignores-down-machine',
     about: 'A new feature is admitted while an old machine is down.',
     promise: [page, 'A machine that is down counts too'],
