@@ -6,7 +6,7 @@ const answering =
   (answer: () => Response | Promise<Response>, requests: string[] = []): typeof globalThis.fetch =>
   async (url, { method, body } = {}) => {
     requests.push(`${method} ${url} ${body ?? ''}`.trim())
-    return method === 'PUT' ? new Response(null, { status: 204 }) : await answer()
+    return method === 'PUT' ? Response.json({ kind: 'updated', warningKinds: [], warnings: [] }) : await answer()
   }
 
 it('a web page has the same client, over fetch', async () => {

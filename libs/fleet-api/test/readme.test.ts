@@ -4,7 +4,7 @@ import { it, vi } from 'vitest'
 
 it('the example in the README runs and prints what the README says', async () => {
   const bodies: Record<string, string> = {
-    'PUT /fleet/v1/units/hello.service/text': '{"kind":"created","warnings":[]}',
+    'PUT /fleet/v1/units/hello.service/text': '{"kind":"created","warningKinds":[],"warnings":[]}',
     'GET /fleet/v1/units': '{"units":[{"name":"hello.service","desiredState":"launched","options":[]}]}',
     'GET /fleet/v1/units/hello.service/why':
       '{"unit":"hello.service","situation":"waiting","summary":[],"lines":["hello.service: no machine is there"],"machines":[]}',
