@@ -1,5 +1,6 @@
 import { FleetApiError } from '@cluster/fleet-api'
 import { HttpError } from '@cluster/http'
+import { parseSavedMembers } from '@cluster/kv-client/internal'
 import { checkHost, type HostProbe } from '@cluster/machine-setup/doctor'
 import { parseFleetConf } from '@cluster/machine-setup/fleet-conf'
 import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
@@ -28,6 +29,7 @@ const well: HostProbe = {
   joinedAddress: async () => undefined,
   publishedAddresses: async () => [],
   parseConfig: parseFleetConf,
+  parseSavedMembers,
   trustFilesIn: resolveTrustDirectoryPaths,
 }
 

@@ -1,6 +1,5 @@
 /** The host checks that depend on fleet.conf: port conflicts, connections to the store's members, and clock skew. */
 import { defaultConfigFile, defaultStoreEndpoint } from '@cluster/fleet-api/internal'
-import { parseSavedMembers } from '@cluster/kv-client/internal'
 import { isClusterError } from '@cluster/prelude'
 import { trustFiles } from '../layout.ts'
 import { checkAddress } from './check-address.ts'
@@ -66,7 +65,7 @@ async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly 
     const trustDir = setting('trust_dir')
     const saved = trustDir === '' ? undefined : await probe.read(trustFiles(trustDir).storeMembers)
     const given = endpointsIn(setting('etcd_servers') || defaultStoreEndpoint)
-    const current = parseSavedMembers(saved ?? '', given)
+    const current = probe.parseSavedMembers(saved ?? '', given)
     const urls = current.length > 0 ? current : given
     const parts = (await Promise.all(urls.map((url) => dial(probe, url, '/health', tls)))).flat()
     if (setting('etcd_servers') !== '') return parts

@@ -105,6 +105,8 @@ export type HostProbe = {
   readonly askLocalStore: () => Promise<
     { readonly endpoint: string; readonly answer: Awaited<ReturnType<HostProbe['ask']>> } | undefined
   >
+  /** The client URLs in the file of members that fleetd saves; none if it has saved them for other endpoints. */
+  readonly parseSavedMembers: (text: string, endpoints: readonly string[]) => readonly string[]
   /** Peer URLs of the store's members, from the local fleetd. */
   readonly peerUrls: () => Promise<readonly string[] | undefined>
   /** Why the store inside the local fleetd is down, with the remedy. */

@@ -16,7 +16,7 @@ import { nameServerAddress } from '@cluster/dns/internal/zone'
 import { connectFleet, defaultEndpoint, type FleetClient } from '@cluster/fleet-api'
 import { defaultConfigFile } from '@cluster/fleet-api/internal'
 import { type ClientTls, createHttpClient, type FetchRequest, getHeader } from '@cluster/http'
-import { findLocalStoreEndpoint, resolveEndpoint } from '@cluster/kv-client/internal'
+import { findLocalStoreEndpoint, parseSavedMembers, resolveEndpoint } from '@cluster/kv-client/internal'
 import type { Clock, Handle } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { checkTrustDirectory, readJoinedAddress, resolveTrustDirectoryPaths } from '@cluster/trust/files'
@@ -100,6 +100,7 @@ export const createLocalHostProbe = (options: LocalProbeOptions = {}): HostProbe
     )
   },
   parseConfig: parseFleetConf,
+  parseSavedMembers,
   trustFilesIn: resolveTrustDirectoryPaths,
   checkTrustFiles: (directory, isMember) =>
     checkTrustDirectory(resolveTrustDirectoryPaths(directory), {
