@@ -80,13 +80,16 @@ describe('the API', () => {
   )
 })
 
-it('a machine keeps the cluster version in a file', async () => {
-  await using cluster = await startCluster({ size: 1 })
-  await cluster.clock.advance(100)
-  expect(cluster.machine(0).versionText()).toBe('1\n')
+it('members and agents keep the cluster version in a file, and learn at once that it is raised', async () => {
+  await using cluster = await startCluster({ config: { isAgent: true } })
+  await cluster.machine(0).stop()
+  await cluster.machine(0).start({ isAgent: false })
+  await cluster.clock.advance(10_000)
+  const saved = () => cluster.machines.map(({ versionText }) => versionText())
+  expect(saved()).toEqual(['1\n', '1\n', '1\n'])
   await cluster.put('a.service', withFeature, 'inactive')
   await cluster.clock.advance(100)
-  expect(cluster.machine(0).versionText()).toBe('2\n')
+  expect(saved()).toEqual(['2\n', '2\n', '2\n'])
 })
 
 const entriesOf = (value: unknown) => new Map<string, unknown>(isJsonObject(value) ? Object.entries(value) : [])

@@ -83,13 +83,6 @@ it.each(['', '?details=true'])('an agent follows the whole registry only while i
   expect(isWatching()).toBe(false)
 })
 
-it('an agent learns at once that the cluster version is raised', async () => {
-  await using cluster = await start()
-  await cluster.put('b.service', sleepServiceText('Recover=on-failure'), 'inactive')
-  await cluster.clock.advance(100)
-  expect(cluster.machines.map(({ versionText }) => versionText())).toEqual(['3\n', '3\n', '3\n'])
-})
-
 it.each(['has ended', 'is lost'])('a unit that moves waits until its old instance %s', async (how) => {
   await using cluster = await start()
   const old = cluster.machine(1)
