@@ -83,8 +83,8 @@ const largeFileFacts = [
 const secretFacts = [
   fact(['no-key', 'not-a-keeper', 'key-unavailable', 'key-unopened', 'not-a-key'], {}),
   fact(['key-pending'], { keeper: text }),
-  // With `isBackupKey`, the key for secrets is also that of the cluster's backups.
-  fact(['key-exists'], { isBackupKey: flag }),
+  // With `opensBackups`, the key for secrets is also that of the cluster's backups.
+  fact(['key-exists'], { opensBackups: flag }),
   // `recipient` is the public half of the cluster's key.
   fact(['wrong-key'], { isReplaced: flag, recipient: optionalText }),
   fact(['secret-while-destroying', 'too-many-staged', 'revision-unreadable'], { application: text }),

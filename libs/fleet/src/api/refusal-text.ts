@@ -201,7 +201,9 @@ function describe(refusal: RefusalFact, nameOf: MachineNamer): RefusalText {
     case 'key-exists':
       return {
         text: 'the cluster has its key for secrets already',
-        hint: refusal.isBackupKey ? 'to print it: fleetctl backup key' : 'to get a new one: fleetctl secret rotate-key',
+        hint: refusal.opensBackups
+          ? 'to print it: fleetctl backup key'
+          : 'to get a new one: fleetctl secret rotate-key',
       }
     case 'wrong-key':
       return {

@@ -38,7 +38,7 @@ export const createSecretKey: RouteHandler<'createSecretKey'> = async (context, 
     if (record !== undefined) {
       const hasKeeper = livingKeepers(record, await context.readView(1, signal)).length > 0
       if (hasKeeper || (await vault.openKey(record)) !== undefined)
-        return refusalReply({ kind: 'key-exists', isBackupKey: authority !== undefined })
+        return refusalReply({ kind: 'key-exists', opensBackups: authority !== undefined })
       if (!input.isForced) return refusalReply({ kind: 'key-unopened' })
     }
     const backupKeys = await vault.readBackupKeys()
