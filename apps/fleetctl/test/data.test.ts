@@ -262,7 +262,7 @@ it('apply --restore ends with the failure of its restore, and its remedy brings 
       the restore of db.service has failed: the password is wrong
       it has no complete data, and stays stopped
       correct restic.env
-      to try again: fleetctl data restore db.service
+      to try again (with the newest snapshot, unless you add --snapshot ID): fleetctl data restore db.service
     "
   `)
   for (const { backups } of cluster.machines) backups.faults.clear()

@@ -39,6 +39,12 @@ export const restoreCommand = (unit: string, machine?: string, snapshot?: Snapsh
 export const snapshotToRetry = (transfer: DataTransfer | undefined): Snapshot | undefined =>
   transfer?.kind === 'restore' && transfer.failure?.kind !== 'no-snapshot' ? transfer.snapshot : undefined
 
+/** The words before the command that repeats a failed restore. They say so if it cannot repeat the choice of a snapshot. */
+export const restoreRetryText = (transfer: DataTransfer): string =>
+  snapshotToRetry(transfer) === undefined
+    ? 'to try again (with the newest snapshot, unless you add --snapshot ID)'
+    : 'to try again'
+
 /** The snapshot that an unfinished restore has asked for, or else the last good backup. */
 const snapshotToRestore = (backup: FleetBackup): Snapshot | undefined =>
   snapshotToRetry(findActiveTransfer(backup) ?? findFailedRestore(backup)) ?? backup.latest

@@ -11,6 +11,7 @@ import {
   describeSnapshot,
   formatBytes,
   restoreCommand,
+  restoreRetryText,
   shortSnapshotId,
   snapshotToRetry,
   withDataCommand,
@@ -23,8 +24,8 @@ type Lines = readonly [string, ...string[]]
 const present = (...lines: readonly (string | false | undefined)[]): readonly string[] =>
   lines.filter((line) => typeof line === 'string')
 
-const retryLines = (failure: BackupFailure | undefined, command: string): readonly string[] =>
-  present(failure?.hint, `to try again: ${command}`)
+const retryLines = (failure: BackupFailure | undefined, command: string, text = 'to try again'): readonly string[] =>
+  present(failure?.hint, `${text}: ${command}`)
 
 /**
  * What a transfer will do.
@@ -86,16 +87,16 @@ export function renderFailedTransfer(unit: string, transfer: DataTransfer): Line
   const { kind, from, to, failure, keepsStopped } = transfer
   const isMachineAtFault = failure?.kind === 'machine-lost' || failure?.kind === 'no-longer-fits'
   const machine = isMachineAtFault || to === from ? undefined : to
-  const command =
+  const retry =
     kind === 'move' && !keepsStopped
-      ? withDataCommand(unit, machine)
-      : restoreCommand(unit, machine, snapshotToRetry(transfer))
+      ? retryLines(failure, withDataCommand(unit, machine))
+      : retryLines(failure, restoreCommand(unit, machine, snapshotToRetry(transfer)), restoreRetryText(transfer))
   return [
     `the ${kind} of ${unit} has failed: ${failure?.text}`,
     keepsStopped
       ? 'it has no complete data, and stays stopped'
       : `its home is still ${from}, with the data that it had`,
-    ...retryLines(failure, command),
+    ...retry,
   ]
 }
 

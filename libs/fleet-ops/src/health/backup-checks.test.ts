@@ -41,6 +41,17 @@ describe('the remedy for an unfinished restore of an older snapshot', () => {
   })
 })
 
+it.each([
+  ['the repository lacks', { failure: { kind: 'no-snapshot', text: 'no' } }],
+  ['the cluster does not know', { snapshot: undefined }],
+] as const)('the remedy for a failed restore of a snapshot that %s says that it takes the newest', (_, more) => {
+  const transfer = restoreOf({ ...failed, ...more })
+  const text = 'to try again (with the newest snapshot, unless you add --snapshot ID)'
+  const command = 'fleetctl data restore db.service'
+  expect(renderFailedTransfer('db.service', transfer).at(-1)).toBe(`${text}: ${command}`)
+  expect(backupProblem(backupWith(transfer), 0, lost)?.remedy.lastResort).toEqual({ text, command })
+})
+
 it('the remedy for a lost home takes the newest backup once the restore is done', () => {
   const backup = backupWith(restoreOf({ phase: 'done' }))
   expect(findWayWithData(backup, false)?.command).toBe('fleetctl data restore db.service')

@@ -9,6 +9,7 @@ import {
   findBackupFailure,
   findFailedRestore,
   restoreCommandFor,
+  restoreRetryText,
 } from '../data/backups.ts'
 import { shellQuoted } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
@@ -92,7 +93,6 @@ export function backupProblem(
   healthOf: (unit: string) => Pick<UnitHealth, 'kind' | 'reason'> | undefined,
 ): ClusterProblem | undefined {
   const { unit: about, job, lateAtMs = Infinity } = backup
-  const again = (command: string) => ({ text: 'to try again', command })
   const restore = findFailedRestore(backup)
   if (restore !== undefined) {
     const { failure } = restore
@@ -104,7 +104,7 @@ export function backupProblem(
       {
         text: 'mend the cause; see',
         command: `fleetctl data list ${shellQuoted(about)}`,
-        lastResort: again(restoreCommandFor(backup)),
+        lastResort: { text: restoreRetryText(restore), command: restoreCommandFor(backup) },
       },
       ...(failure?.hint ? [failure.hint] : []),
     )
@@ -136,7 +136,7 @@ export function backupProblem(
       'data-backup',
       about,
       `could not be backed up: ${failure.text}`,
-      again(backupCommand(about)),
+      { text: 'to try again', command: backupCommand(about) },
       ...reasons,
     )
     return { code: 'backup-failed', about, failure, ...text }
