@@ -133,11 +133,17 @@ describe('the configuration', () => {
   })
 
   it('refuses --systemd-user with a remedy, unless it is off', async () => {
-    await expect(read(['--systemd-user'])).rejects.toThrow('unit_manager = process')
+    await expect(read(['--systemd-user'])).rejects.toThrow(/remove this setting.*unit_manager = process/)
     await check(['--systemd-user=false'])
     const help = await readConfig(configDeclaration, { argv: ['--help'], environment: {} })
     expect(JSON.stringify(help)).toContain('--store-dir')
     expect(JSON.stringify(help)).not.toContain('systemd-user')
+  })
+
+  it('refuses peers without trust_dir, and names every setting that "cluster init" would refuse', async () => {
+    await expect(check(['--store-dir=/store', '--peers=https://10.0.0.1:2380'])).rejects.toMatchObject({
+      hint: expect.stringContaining('remove peers, peer_address, store_dir, store_listen and join_listen, then'),
+    })
   })
 
   it('warns about options that have no effect', async () => {

@@ -167,7 +167,9 @@ const options = {
     help: 'not supported',
     hidden: true,
     validate: (isOn) =>
-      isOn ? "a user's systemd is not supported; to run units without root, set unit_manager = process" : undefined,
+      isOn
+        ? "a user's systemd is not supported: remove this setting. To run units without root, set unit_manager = process"
+        : undefined,
   }),
   verifyUnits: booleanFlag({ help: 'no effect; kept so that old files work' }),
   authorizedKeysFile: pathFlag({ help: 'no effect; kept so that old files work' }),
@@ -329,7 +331,8 @@ export function checkConfig({ values, sources }: Pick<Configuration<typeof optio
     throw badConfigError(`${at('peers')}: peers needs store_dir`, 'set store_dir, for example to /var/lib/fleet/store')
   }
   if (trustDir === '' && peers.length > 0) {
-    const hint = 'remove peers and store_dir, then run "fleetctl cluster init" on one machine, and let the others join'
+    const hint =
+      'remove peers, peer_address, store_dir, store_listen and join_listen, then run "fleetctl cluster init" on one machine, and let the others join'
     throw badConfigError(`${at('peers')}: peers needs trust_dir: members of a store are not configured by hand`, hint)
   }
   if (storeDir !== '' && sources.etcdServers.kind !== 'default') {
