@@ -8,6 +8,8 @@ import {
   type Flags,
   type FlagValues,
   type Invocation,
+  type Io,
+  printJson,
   runUntilStdoutCloses,
 } from '@cluster/cli'
 import { isFleetApiError } from '@cluster/fleet-api'
@@ -16,7 +18,7 @@ import { quadletSuffix } from '@cluster/fleet-ops/internal/text'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from './context.ts'
 import { unitCompletionArgs } from './flags.ts'
-import { printFailure, printHint, printSourceProblems, printStderr } from './print/messages.ts'
+import { printFailure, printHint, printSourceProblems, printStderr, refusalsOf } from './print/messages.ts'
 
 export type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext, F> & {
   /** Printed before an error that `run` throws: `Error reading the engine: `. */
@@ -53,8 +55,10 @@ export const defineFleetCommand = <F extends Flags = Record<never, never>>({
       )
       if (expanded === undefined) return exitCodes.failed
       const invocation = { ...given, args: expanded.args }
+      const { io, printRefused } = withRefusalsAsJson(context.io, given.flags)
       const runWith = (signal: AbortSignal): Promise<number> =>
-        run({ ...context, files: expanded.files, fleet, signal }, invocation).catch((error: unknown) => {
+        run({ ...context, io, files: expanded.files, fleet, signal }, invocation).catch((error: unknown) => {
+          printRefused(error)
           if (refusalPrefix !== undefined && isFleetApiError(error) && error.answer?.status === 409)
             printStderr(context, `${refusalPrefix}${error.answer.message}`)
           else printFailure(context, typeof errorPrefix === 'string' ? errorPrefix : errorPrefix(invocation), error)
@@ -90,6 +94,26 @@ export const defineUnitsCommand = <F extends Flags>({
       return exitCodes.done
     },
   })
+
+/**
+ * With `--output json`, `printRefused` prints the result of a command that a refusal has ended, unless the command has
+ * written a result to `io` itself. A command that only shows something has no `outcome`, so a wrong name prints nothing.
+ */
+function withRefusalsAsJson(io: Io, flags: Readonly<Record<string, unknown>>) {
+  if (flags['output'] !== 'json') return { io, printRefused: (): void => undefined }
+  const changesCluster = 'dryRun' in flags
+  let hasResult = false
+  const write = (text: string): void => {
+    hasResult ||= text !== ''
+    io.stdout.write(text)
+  }
+  const printRefused = (error: unknown): void => {
+    const refusals = refusalsOf(error)
+    if (hasResult || refusals === undefined) return
+    if (changesCluster || refusals.length > 0) printJson(io, { outcome: 'refused', refusals })
+  }
+  return { io: { ...io, stdout: { ...io.stdout, write } }, printRefused }
+}
 
 function printOpenFailure(context: CommandContext, error: unknown): number {
   const prefix = 'Unable to initialize client: '

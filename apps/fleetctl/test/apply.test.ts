@@ -545,7 +545,7 @@ it('a refused command prints its result as JSON, and its reason on stderr', asyn
     const { exit, stdout, stderr } = await type(world, `${command} --output json ${args}`)
     expect([exit, JSON.parse(stdout), stderr]).toEqual([
       1,
-      { application, outcome: 'refused', plan: null, status: null },
+      { application, outcome: 'refused', plan: null, status: null, refusals: expect.any(Array) },
       expect.stringMatching(/\w/),
     ])
   }

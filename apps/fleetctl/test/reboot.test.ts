@@ -123,7 +123,13 @@ it('--cancel leaves its slot to a machine that is going down, cancels the others
   const { exit, stdout, stderr } = await faulty.fleetctlOn(0, ['reboot', '--cancel', '--all'])
   expect([exit, stdout], stderr).toEqual([1, 'Cancelled the reboot of m3\n'])
   expect(stderr).toContain('Not cancelled: m2 has begun its reboot')
+  expect(JSON.parse((await faulty.fleetctlOn(0, ['reboot', '--cancel', '--json', 'm2'])).stdout)).toMatchObject({
+    cancelled: [],
+    outcome: 'refused',
+    refusals: [{ kind: 'reboot-begun', machine: cluster.machine(1).id }],
+  })
   const [, remedy = ''] = /: fleetctl (.*)/.exec(stderr) ?? []
+  expect(remedy).toBe('reboot --cancel --force m2')
   expect((await faulty.fleetctlOn(0, remedy.split(' '), { answer: 'y' })).exit).toBe(0)
   await cluster.clock.advance(2000)
   expect(await cluster.client.listReboots()).toEqual([])

@@ -5,6 +5,7 @@ import {
   type ApplicationInstance,
   type ApplicationPlan,
   type ApplicationStatus,
+  type FleetRefusal,
   isFleetApiError,
   isTransientError,
 } from '@cluster/fleet-api'
@@ -36,7 +37,7 @@ import { escapeControlCharacters, getOrCreate } from '@cluster/prelude/internal'
 import { isBackupUnit, type SourceProblem } from '@cluster/rollout'
 import type { FleetContext } from '../context.ts'
 import { noBlockFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, type WaitLimits } from '../flags.ts'
-import { describeFailure, printErrorLines, printStderr, refusal } from '../print/messages.ts'
+import { describeFailure, printErrorLines, printStderr, refusalsOf, refusalWith } from '../print/messages.ts'
 import { forTerminal, renderOutline } from '../print/outline.ts'
 
 /** The flags of every command that commits and then watches. */
@@ -62,14 +63,19 @@ export async function askAbout<Value>(context: FleetContext, name: string, reque
   const reply = await request.catch(async (error: unknown) => {
     const answer = isFleetApiError(error) ? error.answer : undefined
     if (answer === undefined || answer.status >= 500 || answer.message === '') throw error
-    throw refusal(...forTerminal(answerLines(answer, 'Nothing done: '), await readKnownMachinesOrNone(context)))
+    const machines = await readKnownMachinesOrNone(context)
+    throw refusalWith(answer.refusals, ...forTerminal(answerLines(answer, 'Nothing done: '), machines))
   })
   // The cast is safe, but the compiler does not narrow a type parameter.
   if (reply !== 'no-such-application') return reply as Exclude<Value, 'no-such-application'>
   throw await unknownNameError(context, parseName(`${name}/`))
 }
 
-type ResultDetails = { plan?: ApplicationPlan | undefined; status?: ApplicationStatus | undefined }
+type ResultDetails = {
+  plan?: ApplicationPlan | undefined
+  status?: ApplicationStatus | undefined
+  refusals?: readonly FleetRefusal[] | undefined
+}
 
 /** The result of a command for `--output json`. Scripts rely on these keys. */
 export const printResultJson = (
@@ -79,10 +85,20 @@ export const printResultJson = (
   {
     plan,
     status,
+    refusals = [],
     problems,
     backups,
   }: ResultDetails & { problems?: readonly SourceProblem[]; backups?: readonly BackupOutcome[] | undefined },
-): void => printJson(io, { application, outcome, plan: plan ?? null, status: status ?? null, problems, backups })
+): void =>
+  printJson(io, {
+    application,
+    outcome,
+    plan: plan ?? null,
+    status: status ?? null,
+    refusals: outcome === 'refused' ? refusals : undefined,
+    problems,
+    backups,
+  })
 
 /** The part of a preview that follows from a plan. Any difference needs confirmation, also a first deployment. */
 export const previewOfPlan = (plan: ApplicationPlan) => ({
@@ -101,7 +117,8 @@ export const askToChange = <Value>(
   { output, plan }: { readonly output: string; readonly plan?: ApplicationPlan },
 ) =>
   askAbout(context, name, request).catch((error: unknown) => {
-    if (output === 'json') printResultJson(context, name, isOutcomeUnknown(error) ? 'unknown' : 'refused', { plan })
+    const outcome = isOutcomeUnknown(error) ? 'unknown' : 'refused'
+    if (output === 'json') printResultJson(context, name, outcome, { plan, refusals: refusalsOf(error) })
     throw error
   })
 

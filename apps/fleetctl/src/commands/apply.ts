@@ -24,7 +24,7 @@ import { sourceFlags } from '../applications/source-flags.ts'
 import { startUploadProgress } from '../applications/upload-progress.ts'
 import type { FleetContext } from '../context.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printErrorLines, printFailure, printStderr, printUsage } from '../print/messages.ts'
+import { printErrorLines, printFailure, printStderr, printUsage, refusalsOf } from '../print/messages.ts'
 
 /** The plan shows this many changed lines of each file. */
 const diffLinesMax = 60
@@ -84,7 +84,8 @@ export async function applyDirectory(
   if (secretFiles === undefined)
     return printUsage(context, 'Give --secret NAME=FILE, once for each secret', 'apply --secret shop.key=new.key edge/')
   const printRefused = (error: unknown): never => {
-    if (isJson) printResultJson(context, flags.name || null, isInterruption(error) ? 'interrupted' : 'refused', {})
+    const outcome = isInterruption(error) ? 'interrupted' : 'refused'
+    if (isJson) printResultJson(context, flags.name || null, outcome, { refusals: refusalsOf(error) })
     throw error
   }
   const secrets = await readSecretFiles(context, secretFiles).catch(printRefused)
@@ -109,7 +110,7 @@ export async function applyDirectory(
   const refusals = plan.refusals.length === 0 && needsPrune ? [pruneRefusal(plan)] : plan.refusals
   if (refusals.length > 0) {
     await printRefusals(context, planned.value, refusals)
-    if (isJson) printResultJson(context, name, 'refused', { plan: { ...plan, refusals } })
+    if (isJson) printResultJson(context, name, 'refused', { plan: { ...plan, refusals }, refusals })
     return printErrorLines(context, 'Nothing done')
   }
   const removal = plan.pruned.length === 0 ? '' : `, and remove ${joinTruncated(plan.pruned, 3)}`

@@ -12,7 +12,6 @@ import {
 import {
   type ClusterMirror,
   findUnitsLeavingData,
-  findUpMachine,
   type MoveResult,
   moveUnit,
   planQuestions,
@@ -24,7 +23,7 @@ import {
 import { unknownNameError } from '@cluster/fleet-ops/internal'
 import {
   adviseOnRefusedMove,
-  conflictReason,
+  conflictAnswer,
   describePrediction,
   machineArgument,
   machineLabel,
@@ -35,9 +34,10 @@ import {
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printDone, printErrorLines, printStderr, printUsage, refusal, unwrapOrThrow } from '../print/messages.ts'
+import { printDone, printErrorLines, printStderr, printUsage, refusal, refusalWith } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { failuresJson, renderLeftData, startStepProgress } from '../print/step-progress.ts'
+import { requireMachine } from '../shared/machine-arguments.ts'
 import { transferData } from '../shared/transfers.ts'
 
 const moveFlags = {
@@ -84,8 +84,7 @@ export const command = defineFleetCommand({
       return await transferData(context, flags, { kind: 'move', unit: typed, machine, timeoutMs })
     }
     const snapshot = await readMirror(context)
-    const found = machine === undefined ? undefined : findUpMachine(machine, snapshot.knownMachines)
-    const to = found && unwrapOrThrow('Nothing done: ', found).id
+    const to = machine === undefined ? undefined : requireMachine(machine, snapshot.knownMachines).id
     const argument = await requireOneUnit(context, typed)
     const move = { context, flags, snapshot, name: argument.name }
     const result = await carryOut(move, to)
@@ -119,7 +118,7 @@ async function previewMove({ context, flags, snapshot, name }: Move, to: string 
   }
 }
 
-/** Returns the result, or the exit code of a move that was refused or whose wait was cut short. */
+/** Returns the result, or the exit code of a move that was not confirmed or whose wait was cut short. Throws a refusal. */
 async function carryOut(move: Move, to: string | undefined): Promise<MoveResult | number> {
   const { context, flags, snapshot, name } = move
   const { knownMachines } = snapshot
@@ -137,9 +136,10 @@ async function carryOut(move: Move, to: string | undefined): Promise<MoveResult 
     }).finally(progress.clear)
   } catch (error) {
     if (isRequested) return printAbortedWait(context, `${name} moves; "fleetctl list-units" shows where it is`, error)
-    const reason = withMachineLabels(conflictReason(error), knownMachines, flags)
+    const { message, refusals } = conflictAnswer(error)
+    const reason = withMachineLabels(message, knownMachines, flags)
     const advice = flags.leaveData ? [] : adviseOnRefusedMove(snapshot, name, to && machineArgument(to, knownMachines))
-    return printErrorLines(context, `Nothing done: ${reason}`, ...advice)
+    throw refusalWith(refusals, `Nothing done: ${reason}`, ...advice)
   }
 }
 

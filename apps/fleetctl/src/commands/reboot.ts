@@ -9,10 +9,10 @@ import {
   type Preview,
   printJson,
 } from '@cluster/cli'
-import type { FleetReboot } from '@cluster/fleet-api'
+import type { FleetReboot, FleetRefusal } from '@cluster/fleet-api'
 import {
   cancelReboots,
-  findMachines,
+  findMachine,
   findUpMachine,
   isMachineUp,
   type MachineDetails,
@@ -45,10 +45,11 @@ import {
   printList,
   printStderr,
   printUsage,
-  unwrapOrThrow,
+  refusalWith,
   withoutRepeats,
 } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
+import { requireMachine } from '../shared/machine-arguments.ts'
 
 const rebootFlags = {
   all: booleanFlag({ help: 'All machines that are up; with --cancel, all that are in the queue' }),
@@ -93,8 +94,8 @@ export const command = defineFleetCommand({
     const [queue, machines] = await Promise.all([context.fleet.listReboots(context.signal), readKnownMachines(context)])
     const call = { context, flags, machines }
     if (!hasTargets) return printQueue(call, queue)
-    const find = flags.cancel ? undefined : findUpMachine
-    const named = unwrapOrThrow('Nothing done: ', findMachines(args, machines, find))
+    const find = flags.cancel ? findMachine : findUpMachine
+    const named = [...new Set(args.map((typed) => requireMachine(typed, machines, find)))]
     if (flags.cancel)
       return await cancel(call, queue, flags.all ? queue.map(({ machineId }) => machineId) : named.map(({ id }) => id))
     if (!flags.all) return await reboot(call, named)
@@ -144,11 +145,10 @@ async function cancel(call: Call, queue: readonly FleetReboot[], ids: readonly s
   const { context, flags, machines } = call
   const queued = queue.filter(({ machineId }) => ids.includes(machineId))
   const cancelled: string[] = []
-  const refusals: string[] = []
+  const refusals: FleetRefusal[] = []
   for await (const { machineId, state, source, refusal } of cancelReboots(context, queued, { isForced: flags.force })) {
     if (refusal !== undefined) {
-      const hint = refusal.hint.replaceAll(machineId, machineArgument(machineId, machines))
-      refusals.push(`Not cancelled: ${refusal.text}`, `  -> ${hint}`)
+      refusals.push(refusal)
       continue
     }
     cancelled.push(machineId)
@@ -160,11 +160,20 @@ async function cancel(call: Call, queue: readonly FleetReboot[], ids: readonly s
     if (flags.output !== 'json')
       context.io.stdout.write(`${[`Cancelled the reboot of ${labelOf(call, machineId)}`, ...notes].join('; ')}\n`)
   }
-  if (flags.output === 'json') printJson(context.io, { cancelled })
+  if (flags.output === 'json')
+    printJson(context.io, { cancelled, ...(refusals.length > 0 && { outcome: 'refused', refusals }) })
   const others = ids.filter((id) => queued.every(({ machineId }) => machineId !== id))
   if (others.length > 0) printStderr(context, `Not in the reboot queue: ${labelsOf(call, others)}`)
   if (ids.length === 0) printStderr(context, 'The reboot queue is empty')
-  return refusals.length > 0 ? printErrorLines(context, ...refusals) : exitCodes.done
+  const lines = refusals.flatMap((each) => [`Not cancelled: ${each.text}`, `  -> ${cancelHint(call, each)}`])
+  return lines.length > 0 ? printErrorLines(context, ...lines) : exitCodes.done
+}
+
+/** fleetd's own hint names the machine by its full ID. */
+function cancelHint({ machines }: Call, refusal: FleetRefusal): string {
+  if (refusal.kind !== 'reboot-begun') return refusal.hint
+  const command = `fleetctl reboot --cancel --force ${machineArgument(refusal.machine, machines)}`
+  return `cancel it when it is down or back; if it does not go down: ${command}`
 }
 
 async function reboot(call: Call, targets: readonly MachineDetails[]): Promise<number> {
@@ -183,7 +192,7 @@ async function reboot(call: Call, targets: readonly MachineDetails[]): Promise<n
   } catch (error) {
     const { refusals } = conflictAnswer(error)
     if (refusals === undefined) throw error
-    return printErrorLines(context, ...refusals.map(({ text, hint }) => `Nothing done: ${text}: ${hint}`))
+    throw refusalWith(refusals, ...refusals.map(({ text, hint }) => `Nothing done: ${text}: ${hint}`))
   }
   if (!flags.noBlock) return await watch(call, targets, own)
   if (flags.output === 'json') printJson(io, { rebooted: [], cancelled: [], pending: ids })

@@ -1,7 +1,8 @@
 /** Errors and other messages on stderr, with the original fleetctl's wording where scripts may depend on it. */
 
 import { exitCodes, isInterruption, type OutputFormat, printTable, renderLines, type Table } from '@cluster/cli'
-import { isFleetApiError } from '@cluster/fleet-api'
+import { type FleetRefusal, isFleetApiError } from '@cluster/fleet-api'
+import type { FleetOpsError } from '@cluster/fleet-ops'
 import { ClusterError, describeError, isClusterError, type Result } from '@cluster/prelude'
 import { escapeControlCharacters, hasCause } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
@@ -25,8 +26,35 @@ export class FleetctlError extends ClusterError<FleetctlErrorCode> {
 export const settingsError = (message: string, hint?: string): FleetctlError =>
   new FleetctlError('fleetctl/invalid-settings', message, { hint })
 
+class RefusedError extends FleetctlError {
+  readonly refusals: readonly FleetRefusal[]
+
+  constructor(refusals: readonly FleetRefusal[], lines: readonly string[]) {
+    super('fleetctl/refused', lines.join('\n'))
+    this.refusals = refusals
+  }
+}
+
 /** A reason why the command cannot go on. It is printed as it is, without the command's prefix. */
-export const refusal = (...lines: readonly string[]) => new FleetctlError('fleetctl/refused', lines.join('\n'))
+export const refusal = (...lines: readonly string[]): FleetctlError => new RefusedError([], lines)
+
+/** Like `refusal`, with the refusals that the lines render, for `--output json`. */
+export const refusalWith = (
+  refusals: readonly FleetRefusal[] | undefined,
+  ...lines: readonly string[]
+): FleetctlError => new RefusedError(refusals ?? [], lines)
+
+/** The refusals of an error: empty if it is a refusal that has only a message, and `undefined` if it is no refusal. */
+export function refusalsOf(error: unknown): readonly FleetRefusal[] | undefined {
+  if (error instanceof RefusedError) return error.refusals
+  if (isFleetApiError(error)) return error.answer && error.answer.status < 500 ? error.answer.refusals : undefined
+  // Only a FleetOpsError has this code. Importing the class would load the library for every command.
+  if (isClusterError(error, 'fleet-ops/refused')) return (error as FleetOpsError).refusals
+  return isWrongName(error) ? [] : undefined
+}
+
+const isWrongName = (error: unknown): error is ClusterError =>
+  isClusterError(error, 'fleet-ops/not-found') || isClusterError(error, 'fleet-ops/ambiguous-name')
 
 /** The value of a successful result. @throws FleetctlError `fleetctl/refused`, with `prefix` and the result's error */
 export function unwrapOrThrow<Value>(prefix: string, result: Result<Value, string>): Value {
@@ -104,8 +132,7 @@ export function printErrorLines(context: Output, ...lines: readonly (string | un
 /** Prints `prefix`, the error, its cause and its remedy; a refusal or a wrong name has no prefix. Returns 1. */
 export function printFailure(context: Output, prefix: string, error: unknown): number {
   if (isClusterError(error, 'fleetctl/refused')) return printErrorLines(context, error.message)
-  if (isClusterError(error, 'fleet-ops/not-found') || isClusterError(error, 'fleet-ops/ambiguous-name'))
-    return printErrorLines(context, error.message, error.hint)
+  if (isWrongName(error)) return printErrorLines(context, error.message, error.hint)
   const { message, more } = describeFailure(error)
   return printErrorLines(context, `${prefix}${message}`, ...more)
 }

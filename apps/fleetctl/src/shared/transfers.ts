@@ -2,7 +2,6 @@
 import { type ConfirmationFlags, confirm, exitCodes, printJson, renderLines } from '@cluster/cli'
 import type { FleetBackup } from '@cluster/fleet-api'
 import {
-  findUpMachine,
   followTransfer,
   hasLostItsHome,
   type MachinesById,
@@ -22,10 +21,11 @@ import {
   shellQuoted,
 } from '@cluster/fleet-ops/internal/text'
 import type { FleetContext } from '../context.ts'
-import { printDone, printErrorLines, printStderr, refusal, unwrapOrThrow, withoutRepeats } from '../print/messages.ts'
+import { printDone, printErrorLines, printStderr, refusalWith, withoutRepeats } from '../print/messages.ts'
 import { forTerminal, renderOutline } from '../print/outline.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { startStepProgress } from '../print/step-progress.ts'
+import { requireMachine } from './machine-arguments.ts'
 
 type TransferRequest = {
   readonly kind: 'move' | 'restore'
@@ -45,7 +45,8 @@ export async function askAboutTransfer(
 ): Promise<FleetBackup> {
   const argument = await requireOneUnit(context, typed)
   const reply = await send(argument.name).catch((error: unknown) => {
-    throw refusal(...forTerminal(answerLines(conflictAnswer(error), 'Nothing done: '), machines))
+    const answer = conflictAnswer(error)
+    throw refusalWith(answer.refusals, ...forTerminal(answerLines(answer, 'Nothing done: '), machines))
   })
   if (reply === 'no-such-unit') throw await unknownNameError(context, argument)
   return reply
@@ -59,7 +60,7 @@ export async function transferData(
 ): Promise<number> {
   const { fleet, io, clock, signal } = context
   const machines = await readKnownMachines(context)
-  const to = machine === undefined ? undefined : unwrapOrThrow('Nothing done: ', findUpMachine(machine, machines)).id
+  const to = machine === undefined ? undefined : requireMachine(machine, machines).id
   const start = (options: { to: string | undefined; snapshot: string | undefined; isDryRun?: true }) =>
     askAboutTransfer(context, typed, machines, (name) =>
       fleet.startTransfer(name, { kind, isForced: flags.force, ...options }, signal),
