@@ -17,9 +17,9 @@ function createMachine(files: Readonly<Record<string, string>>) {
     'run/systemd/system/.keep': '',
     'var/lib/dpkg/tmp.ci/prerm': '',
     'bin/logger': '',
-    'bin/systemctl': `[ "$2" != is-active ] || exec [ "$3" = fleetd.service ]; echo "$*" $(ls ${root}/run/fleet)`,
+    'bin/systemctl': `[ "$1" != show ] || exit 0; [ "$2" != is-active ] || exec [ "$3" = fleetd.service ]; echo "$*" $(ls ${root}/run/fleet)`,
     'bin/fleetctl': 'for last; do :; done; echo saved > "$last"',
-    ...Object.fromEntries(['preinst', 'postinst', 'prerm', 'postrm'].map((name) => [name, moved])),
+    ...Object.fromEntries(['preinst', 'postinst', 'prerm', 'postrm', 'setup'].map((name) => [name, moved])),
     ...files,
   }
   for (const [path, text] of Object.entries(all)) {
@@ -29,8 +29,8 @@ function createMachine(files: Readonly<Record<string, string>>) {
     })
   }
   return {
-    run: (name: string, action: string, env = {}) =>
-      spawnSync(join(root, name), [action, '0.1.0'], {
+    run: (name: string, action: string, env = {}, version = '0.1.0') =>
+      spawnSync(join(root, name), [action, version], {
         env: { ...env, PATH: `${root}/bin:${process.env['PATH']}` },
         encoding: 'utf8',
       }),
@@ -38,6 +38,37 @@ function createMachine(files: Readonly<Record<string, string>>) {
     backups: () => readdirSync(join(root, 'var/lib/fleet/backups')).sort(),
   }
 }
+
+describe('a first installation', () => {
+  it.each([
+    ['fleet.service', '/lib/systemd/system/fleet.service', false, 1],
+    ['fleet.socket', '/etc/systemd/system/fleet.socket', false, 1],
+    ['fleet.service', '', true, 1],
+    ['fleet.service', '', false, 0],
+    ['fleet.service', '/lib/systemd/system/fleetd.service', true, 0],
+  ])('beside a %s with the file "%s" (active: %s) exits with %i', (unit, file, isActive, status) => {
+    const { run } = createMachine({
+      'bin/systemctl': `case "$*" in "show "*" ${unit}") echo ${file} ;; show*) ;; *"is-active ${unit}") ${isActive} ;; *) false ;; esac`,
+    })
+    expect(run('preinst', 'install', {}, '')).toMatchObject({
+      status,
+      stderr: expect.stringMatching(status === 0 ? /^$/ : `has a ${unit} already.*\n.*Coming from fleet`),
+    })
+  })
+
+  it.each([
+    ['postinst', '', false],
+    ['postinst', '0.1.0', true],
+    ['setup', '', true],
+  ])('is told from an upgrade: %s configure "%s" restarts services: %s', (name, version, restarts) => {
+    const { run } = createMachine({
+      'usr/lib/cluster/etc/.keep': '',
+      ...Object.fromEntries(['ln', 'systemd-sysusers', 'systemd-tmpfiles'].map((name) => [`bin/${name}`, ''])),
+    })
+    const { status, stdout } = run(name, 'configure', {}, version)
+    expect([status, stdout.includes('daemon-reload'), stdout.includes('restart')]).toEqual([0, true, restarts])
+  })
+})
 
 describe('a downgrade', () => {
   it.each([
