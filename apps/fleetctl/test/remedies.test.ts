@@ -8,6 +8,7 @@ import { awaitAgents, removeMachineRecords, storeCertifiedAddresses } from '@clu
 import type { FleetCertificate } from '@cluster/fleet-api'
 import { type ClusterProblem, createFleetOps, type ProblemKind, problemKinds } from '@cluster/fleet-ops'
 import { createFakeAgeCipher, testMachineId } from '@cluster/testing'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { describe, expect, it } from 'vitest'
 import { type FaultyCluster, openFaultyCluster, registryPrefix } from './faulty-cluster.ts'
 import { service } from './running-world.ts'
@@ -483,6 +484,18 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       says: /no machine places units/,
       result: /No machine/i,
     },
+    {
+      when: 'the engines are paused as in docs/coming-from/fleet.md',
+      async cause({ cluster, fleetctlOn }) {
+        const [key = '', version = ''] =
+          readMarkedBlocks('coming-from/fleet.md').get('once:pause')?.trim().split(' ').slice(-2) ?? []
+        await cluster.store.put(key, version)
+        await cluster.clock.advance(15_000)
+        expect((await fleetctlOn(3, ['engine'])).stderr).toMatch(/engines are paused.*\n.*etcdctl set \S+ 1\n$/)
+      },
+      says: /the engines are paused, because \/_coreos.com\/fleet\/engine\/version is 998/,
+      result: 'gone',
+    },
   ],
   brake: [
     {
@@ -779,6 +792,8 @@ async function type({ fleetctlOn, cluster }: FaultyCluster, remedy: ClusterProbl
     )
     return stdout + stderr
   }
+  const [, key, value = ''] = /^ETCDCTL_API=2 etcdctl set (\S+) (\S+)$/.exec(command) ?? []
+  if (key !== undefined) return JSON.stringify(await cluster.store.put(key, value))
   expect([program, ...args].join(' ')).toBe('journalctl -u fleetd -n 50')
   const { log } = cluster.machines.find(({ id }) => id === remedy.machine) ?? cluster.machine(0)
   const lines = log.filter(({ level }) => level !== 'debug').slice(-50)
@@ -867,6 +882,19 @@ it.each([
   certifyAll(faulty, differences)
   await faulty.cluster.clock.advance(2000)
   expect(await readProblems(faulty)).toEqual([])
+})
+
+it('status and engine name the pause of a move to another store at once, and do not advise to write its key', async () => {
+  await using faulty = await openFaultyCluster()
+  const key = createKeyspace(registryPrefix).engineVersion
+  await faulty.cluster.store.put(key, '999')
+  await faulty.cluster.clock.advance(100)
+  const pause = { key, version: 999, clusterVersion: 1, cause: 'migration' }
+  expect(await readProblems(faulty)).toMatchObject([
+    { code: 'engines-paused', pause, remedy: { command: 'kvctl migrate --finish OLD NEW' } },
+  ])
+  const { exit, stdout } = await faulty.fleetctlOn(0, ['engine', '--output', 'json'])
+  expect([exit, JSON.parse(stdout)]).toEqual([1, { machine: null, pause }])
 })
 
 it('an agent that reaches one member gives the same status as a member', async () => {

@@ -612,6 +612,17 @@ export type RescheduleBrakeStatus = DecodedValue<typeof rescheduleBrakeSchema>
 
 export const engineLeader = wireObject({
   machineId: withWireName('machineID', optionalString, 'Absent while no machine holds the engine lease'),
+  pause: withOpenApiDescription(
+    'Present while a key keeps every engine from leading',
+    v.optional(
+      v.object({
+        key: v.string(),
+        version: withOpenApiDescription('The value of the key', v.number()),
+        clusterVersion: withOpenApiDescription('The value at which the engines lead', v.number()),
+        cause: withOpenApiDescription('`migration`: kvctl migrate has set it', v.picklist(['migration', 'other'])),
+      }),
+    ),
+  ),
 })
 
 /** Extension: the machine that places units. After it is lost, another one takes over within seconds. */

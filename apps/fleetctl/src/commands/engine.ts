@@ -2,7 +2,7 @@
 
 import { exitCodes, outputFlag, printJson } from '@cluster/cli'
 import { readKnownMachines } from '@cluster/fleet-ops'
-import { machineLabel } from '@cluster/fleet-ops/internal/text'
+import { describeEnginePause, describeRemedy, machineLabel } from '@cluster/fleet-ops/internal/text'
 import { fullIdsFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printStderr } from '../print/messages.ts'
@@ -16,10 +16,13 @@ export const command = defineFleetCommand({
   run: async (context, { flags }) => {
     const { io, fleet, signal } = context
     const engine = fleet.engine(signal)
-    const [{ machineId }, machines] = await Promise.all([engine, readKnownMachines(context)])
-    if (flags.output === 'json') printJson(io, { machine: machineId ?? null })
+    const [{ machineId, pause }, machines] = await Promise.all([engine, readKnownMachines(context)])
+    if (flags.output === 'json') printJson(io, { machine: machineId ?? null, pause })
     else if (machineId !== undefined) io.stdout.write(`${machineLabel(machineId, machines, flags)}\n`)
-    else printStderr(context, 'No machine places units now. Another one takes over within seconds.')
+    else if (pause !== undefined) {
+      const { message, remedy } = describeEnginePause(pause)
+      printStderr(context, `${message}\n  -> ${describeRemedy(remedy)}`)
+    } else printStderr(context, 'No machine places units now. Another one takes over within seconds.')
     return machineId === undefined ? exitCodes.failed : exitCodes.done
   },
 })

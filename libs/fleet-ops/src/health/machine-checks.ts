@@ -32,8 +32,9 @@ export function awayProblems({
     })
 }
 
-/** No machine that is up holds the engine's lease. */
+/** The engines are paused, or no machine that is up holds their lease. */
 export function engineProblems({ engine, machines }: ClusterFacts): readonly ClusterProblem[] {
+  if (engine?.pause !== undefined) return [storeProblem({ code: 'engines-paused', pause: engine.pause })]
   if (engine === undefined || machines.has(engine.machineId ?? '')) return []
   return [storeProblem({ code: 'no-leader' })]
 }

@@ -6,6 +6,7 @@ import { haltedRemedy, renderKeptGroups, renderUpdateFailure } from '../applicat
 import { recoverRemedy, silenceTexts } from '../cluster/store-text.ts'
 import { formatUtcMinute } from '../format-age.ts'
 import { joinTruncated, shellQuoted } from '../text.ts'
+import { describeEnginePause } from './engine-pause-text.ts'
 import {
   type ApplicationFinding,
   type CertificateFinding,
@@ -76,6 +77,10 @@ export const storeProblem = renderedBy((found: StoreFinding) => {
     }
     case 'unanswered':
       return problemText('unanswered', `cannot read ${found.subject}: ${found.error}`, readLog())
+    case 'engines-paused': {
+      const { message, remedy } = describeEnginePause(found.pause)
+      return problemText('engine', message, remedy)
+    }
     case 'no-leader': {
       const message = 'no machine places units now; another one takes over within seconds'
       return problemText('engine', message, fleetctl('engine'))

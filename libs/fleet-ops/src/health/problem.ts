@@ -9,6 +9,7 @@ import type {
 } from '@cluster/fleet-api/browser'
 import type { ReachedLimit } from '@cluster/scheduler'
 import type { BackupFailure } from '../data/backups.ts'
+import type { EnginePause } from './engine-pause-text.ts'
 import { describeRemedy, type Remedy, withReversibleFirstStep } from './remedy.ts'
 
 /** The kinds of problems, most urgent first. Each has a scenario in apps/fleetctl/test/remedies.test.ts. */
@@ -70,6 +71,7 @@ export type StoreFinding =
   | AboutMember<'member-report', { detail: string }>
   | General<'local-store-down' | 'brake', { detail: string }>
   | General<'unanswered', { subject: string; error: string }>
+  | General<'engines-paused', { pause: EnginePause }>
   | General<'no-leader' | 'secret-key-lost'>
   | About<'secret-unreadable'>
 

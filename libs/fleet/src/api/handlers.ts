@@ -19,6 +19,7 @@ import { getRescheduleBrake, releaseBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { listCredentials, revokeCredential } from './credentials.ts'
 import { getDiscoveryDocument } from './discovery.ts'
+import { getEngine } from './engine.ts'
 import { listEvents } from './event-log.ts'
 import { exec } from './exec.ts'
 import { importWhatIf } from './import-what-if.ts'
@@ -128,7 +129,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   ...rebootHandlers,
   brake: getRescheduleBrake,
   releaseBrake,
-  engine: async ({ readView }, { signal }) => ({ machineId: (await readView(1, signal)).lease?.machine }),
+  engine: getEngine,
   certificates: ({ certificates }, { signal }) => certificates?.(signal) ?? [],
   anomalies: getAnomalies,
   ...authorityHandlers,

@@ -39,6 +39,8 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { isAgent = false } =
   const blobs = createBlobStore(kv, keyspace)
   const enqueue = createSerialQueue()
   return {
+    /** The full name of the key that pauses the engines. */
+    engineVersionKey: keyspace.engineVersion,
     /** Reads the whole registry from the store. */
     async readView(signal?: AbortSignal): Promise<ClusterView> {
       const { entries, revision } = await kv.range(keyspace.prefix, signal, registryRangeOptions)

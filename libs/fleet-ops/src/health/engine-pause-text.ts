@@ -1,0 +1,23 @@
+/** The sentence and the remedy for engines that `engine/version` has paused. Pure. */
+import type { FleetEngineLeader } from '@cluster/fleet-api/browser'
+import { shellQuoted } from '../text.ts'
+import type { Remedy } from './remedy.ts'
+
+export type EnginePause = NonNullable<FleetEngineLeader['pause']>
+
+/** What the pause means, and how to end it. */
+export function describeEnginePause(pause: EnginePause): { readonly message: string; readonly remedy: Remedy } {
+  const { key, version, clusterVersion, cause } = pause
+  const message = `the engines are paused, because ${key} is ${version}: no unit is placed or moved`
+  const remedy =
+    cause === 'migration'
+      ? {
+          text: 'finish the move to another store, when all machines use the new one',
+          command: 'kvctl migrate --finish OLD NEW',
+        }
+      : {
+          text: 'when every machine is up and runs this fleetd, on a machine of the store',
+          command: `ETCDCTL_API=2 etcdctl set ${shellQuoted(key)} ${clusterVersion}`,
+        }
+  return { message, remedy }
+}
