@@ -129,14 +129,17 @@ WantedBy=multi-user.target
 /** A script that gives a machine the old daemon and its configuration, and loads and starts its units as that does. */
 export function fleet1MachineScript({ name, metadata }: MachineIdentity, etcdUrl: string): string {
   const own = fleet1Units.filter(({ on }) => on.includes(name))
+  // The package has files of the same names in /lib.
+  const units = `${name === 'm3' ? '/lib' : '/etc'}/systemd/system`
   return [
-    'mkdir -p /etc/fleet',
+    'mkdir -p /etc/fleet /etc/systemd/system/fleet.service.d',
     writeFile('/etc/fleet/fleet.conf', `etcd_servers=["${etcdUrl}"]\nmetadata="${renderMetadata(metadata)}"\n`),
     writeFile('/opt/fleetd', daemon),
     writeFile('/usr/local/bin/docker', '#!/bin/sh\n[ "$1" != run ] || exec sleep infinity\n'),
     'chmod +x /opt/fleetd /usr/local/bin/docker',
-    writeFile('/etc/systemd/system/fleet.service', daemonUnit),
-    writeFile('/etc/systemd/system/fleet.socket', '[Socket]\nListenStream=/run/fleet.sock\n'),
+    writeFile(`${units}/fleet.service`, daemonUnit),
+    writeFile('/etc/systemd/system/fleet.service.d/override.conf', '[Service]\nExecStart=\nExecStart=/opt/fleetd -v\n'),
+    writeFile(`${units}/fleet.socket`, '[Socket]\nListenStream=/run/fleet.sock\n'),
     'systemctl enable --now fleet.service',
     'mkdir /run/fleet/units',
     ...own.flatMap(({ name, text }) => [

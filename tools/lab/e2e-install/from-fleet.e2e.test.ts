@@ -57,14 +57,40 @@ it('takes over the keys and the running units of fleet 1.0, and neither restarts
   const before = { runs: await readRuns(), files: await readFiles(), placements: await readPlacements() }
   expect(before.runs.join().match(/SubState=running/g)).toHaveLength(9)
 
+  const readDaemons = () =>
+    onEach((machine) => sh(machine, 'systemctl show -p Id,InvocationID fleet.service; systemctl cat fleet.service'))
+  const daemons = await readDaemons()
+  for (const machine of ['m2', 'm3'])
+    expect(await sh(machine, `exec 2>&1; ln -sf download/* .; ! ${blocks.get('each:install')}`)).toContain(
+      'this machine has a fleet.service already',
+    )
+  expect(await readDaemons()).toEqual(daemons)
+
   await type('m1', 'once:pause')
   await onEach((machine) => type(machine, 'each:stop'))
   await onEach((machine) => type(machine, 'each:install'))
+  // Typed after the installation, the step leaves the package's files alone. A shell goes on after a failed command.
+  await sh('m3', `set +e\n${blocks.get('each:stop')}`)
+  expect((await sh('m3', 'tar -tPf old-fleet-units.tar')).match(/[^/]+\.(service|socket|conf)$/gm)?.sort()).toEqual([
+    'fleet.service',
+    'fleet.socket',
+    'kill.conf',
+    'kill.conf',
+    'override.conf',
+  ])
 
   // The first fleetd finds the old lease, machine keys and states with all of their time left.
   await etcd(heartbeats.map(setCommand).join('\n'))
   await type('m1', 'each:start')
   await isListed('m1')
+  // An old daemon that was forgotten keeps its key alive.
+  const forgotten = heartbeats.filter(({ key }) => key.endsWith(`/machines/${lab.machines[1]?.machineId}/object`))
+  await etcd(forgotten.map(setCommand).join('\n'))
+  await waitFor(
+    'the check shows the old daemon',
+    () => type('m1', 'once:check'),
+    (list) => /172\.30\.0\.12\s.*\s1\.0\.0$/m.test(list),
+  )
   // The others start when their keys have expired, and long after an engine would have counted them as lost.
   await waitFor(
     'the old keys have expired',
@@ -76,6 +102,9 @@ it('takes over the keys and the running units of fleet 1.0, and neither restarts
     await type(machine, 'each:start')
     await isListed(machine)
   }
+  expect((await type('m1', 'once:check')).match(/\s0\.1\.0$/gm)).toHaveLength(3)
+  const remedy = /ETCDCTL_API=2 .*\n/.exec(await sh('m1', '! fleetctl status'))?.[0]
+  expect(`${remedy}fleetctl list-units`).toBe(blocks.get('once:resume')?.trim())
   await type('m1', 'once:resume')
 
   // A new unit runs only after the engine has seen the whole cluster.
