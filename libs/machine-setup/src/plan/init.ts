@@ -9,10 +9,15 @@ export function planInit(request: RequestOf<'init'>, facts: Facts): Plan {
   const { machine } = facts
   const { id, configFile, paths, kvd } = machine
   if (hasJoined(machine)) return refuse({ kind: 'already-joined', configFile })
-  const configured = refuseConfiguredStore(machine)
+  const isInUse = machine.isFleetdActive || kvd.isActive || (kvd.hasData && kvd.isEnabled)
+  const isOnKvd = kvd.hasData && (kvd.isActive || kvd.isEnabled)
+  const isOnUnknownStore = isInUse && !isOnKvd
+  // Removing the setting would take the store from a running fleetd, and init would still be refused.
+  const configured = isOnUnknownStore ? undefined : refuseConfiguredStore(machine)
   if (configured !== undefined) return configured
   if (machine.hasStoreData || machine.saved.peers !== undefined)
     return refuse({ kind: 'former-member', directory: dirname(paths.store) })
+  if (isOnUnknownStore) return refuse({ kind: 'unknown-store' })
   if (facts.address === undefined)
     return ask({ kind: 'address', given: request.address ?? machine.settings['public_ip'] })
   if (!facts.address.ok) return refuse(facts.address.error)
@@ -23,8 +28,7 @@ export function planInit(request: RequestOf<'init'>, facts: Facts): Plan {
     kind: 'write-settings',
     settings: { ...baseSettings(machine, id, address), ...memberSettings(machine, address) },
   }
-  if (machine.isFleetdActive || kvd.isActive || (kvd.hasData && kvd.isEnabled))
-    return planGrowth(facts, found, configure)
+  if (isInUse) return planGrowth(facts, found, configure)
   const steps: readonly Step[] = [found, { kind: 'request-store', request: 'bootstrap' }, configure]
   return { kind: 'steps', steps, outcome: { kind: 'founded', address } }
 }
@@ -33,7 +37,6 @@ export function planInit(request: RequestOf<'init'>, facts: Facts): Plan {
 function planGrowth({ machine, kvdMembers }: Facts, found: Step, configure: Step): Plan {
   const { kvd } = machine
   const { store } = machine.paths
-  if (!kvd.hasData || !(kvd.isActive || kvd.isEnabled)) return refuse({ kind: 'unknown-store' })
   if (kvd.isActive && kvdMembers === undefined) return ask({ kind: 'kvdMembers' })
   if (kvdMembers !== undefined && kvdMembers > 1) return refuse({ kind: 'kvd-not-alone', members: kvdMembers })
   // The copy gets its name last, so that an interrupted command can be repeated.

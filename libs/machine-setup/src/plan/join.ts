@@ -106,10 +106,7 @@ function refuseOtherStore(machine: Machine): Refused | undefined {
   // Programs on this machine would go on writing to a kvd that no other machine sees.
   const hasKvd = machine.kvd.isActive || machine.kvd.isEnabled
   const isInUse = hasKvd || machine.isFleetdActive
-  return (
-    refuseConfiguredStore(machine) ??
-    (isInUse ? refuse({ kind: 'store-in-use', program: hasKvd ? 'kvd' : 'fleetd' }) : undefined)
-  )
+  return isInUse ? refuse({ kind: 'store-in-use', program: hasKvd ? 'kvd' : 'fleetd' }) : refuseConfiguredStore(machine)
 }
 
 /** Refuses if a member has this machine's ID at another address, or its address with another ID. */

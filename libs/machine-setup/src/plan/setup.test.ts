@@ -153,16 +153,19 @@ const refusals: Record<Exclude<Refusal['kind'], 'copy-failed'>, readonly Case[]>
   'already-joined': [[init, agent]],
   'store-configured': [init, join, restore].map((request) => [request, withSettings(fresh, { etcd_servers: 'x' })]),
   'former-member': [
+    [init, withSettings({ ...fresh, hasStoreData: true, isFleetdActive: true }, { store_dir: '/s/store' })],
     [init, { ...fresh, hasStoreData: true }],
     [init, { ...fresh, saved: { peers: [], clients: [] } }],
   ],
   'unknown-store': [
+    [init, withSettings({ ...fresh, isFleetdActive: true }, { etcd_servers: 'x' })],
     [init, { ...fresh, isFleetdActive: true }],
     [init, { ...onKvd, kvd: { ...onKvd.kvd, hasData: false } }],
     [init, { ...onKvd, kvd: { ...fresh.kvd, hasData: true } }],
   ],
   'kvd-not-alone': [[init, onKvd, { kvdMembers: 2 }]],
   'store-in-use': [
+    [join, withSettings({ ...fresh, isFleetdActive: true }, { etcd_servers: 'x' })],
     [join, { ...fresh, isFleetdActive: true }],
     [join, { ...fresh, kvd: { ...fresh.kvd, isEnabled: true } }],
     [join, { ...fresh, kvd: { ...fresh.kvd, isActive: true } }],
