@@ -122,6 +122,14 @@ it.each<[string, Partial<HostProbe>]>([
   expect(errors).toMatchObject([{ hint: expect.stringContaining(hint) }])
 })
 
+it("doctor gives the client's remedy for a daemon that the client does not support", async () => {
+  const error = new FleetApiError('fleet-api/unsupported', 'it is the fleetd of CoreOS', {
+    hint: 'replace the daemons',
+  })
+  const errors = (await checkHost({ ...well, askFleetd: async () => error })).filter(({ state }) => state === 'error')
+  expect(errors).toMatchObject([{ message: error.message, hint: error.hint }])
+})
+
 it("doctor uses the cluster's client certificate on a machine that has joined", async () => {
   const conf = 'trust_dir = "/var/lib/fleet/trust"\netcd_servers = "https://10.0.0.1:2379"\n'
   const shown: unknown[] = []

@@ -157,6 +157,9 @@ async function checkFleetd({ askFleetd }: HostProbe): Promise<HostCheckResult> {
     const message = `fleetd cannot serve: ${reasons.slice(0, -1).join('; ')}`
     return resultsAbout('fleetd').error('fleetd-refuses', message, reasons.at(-1) ?? '')
   }
+  // A daemon has answered, so its store is not the cause.
+  if (isClusterError(machines, 'fleet-api/unsupported') && machines.hint !== undefined)
+    return resultsAbout('fleetd').error('fleetd-refuses', machines.message, machines.hint)
   const kind = isClusterError(machines, 'fleet-api/timeout') ? 'fleetd-timeout' : 'fleetd-unreachable'
   const hint =
     kind === 'fleetd-timeout'
