@@ -9,7 +9,7 @@ const decider = 'libs/fleet/src/leader/leadership.ts'
 
 /** The other files that read the engine's lease, each with its purpose. */
 const readers = {
-  'libs/fleet/src/api/handlers.ts': 'shows the leader',
+  'libs/fleet/src/api/engine.ts': 'shows the leader',
   'libs/fleet/src/api/reboots.ts': 'the leader reboots last',
   'libs/fleet/src/api/scheduling.ts': 'shows the leader',
   'libs/fleet/src/leader/leader-election.ts': 'takes the lease of a lost machine',

@@ -67,7 +67,7 @@ it('a wrong value is rolled back, and 64 KiB of any bytes arrive, with nothing o
     'm2',
     'head -c 65536 /dev/urandom > password; fleetctl --debug secret set --yes shop/db-password < password 2>&1',
   )
-  expect(output).toContain('PUT ')
+  expect(output).toContain('POST ')
   expect(output).not.toContain(await sh('m2', 'base64 -w0 password | cut -c1-16 | tr -d "\\n"'))
   expect(await sh('m1', 'cat /run/seen')).toBe(await sh('m2', 'sha256sum < password'))
 })

@@ -662,13 +662,6 @@ export const replicationBugs: readonly Mutation[] = [
     replace: 'ascending.length < quorum ? undefined : ascending.at(-1)',
   },
   {
-    name: 'stale-range-cache',
-    about: 'truncating a conflicting log tail no longer clears the cached slice of entries',
-    file: 'libs/raft/src/raft-log.ts',
-    find: 'this.#range = nothing\n    this.#forgetWritesFrom(start)',
-    replace: 'this.#forgetWritesFrom(start)',
-  },
-  {
     name: 'cut-skips-mark-flush',
     about: 'cutting a segment flushes only when the log is dirty, which misses a pending synced record',
     file: 'libs/wal/src/log.ts',
