@@ -25,8 +25,8 @@ export const repository = dirname(dirname(dirname(fileURLToPath(import.meta.url)
 /** Other people's programs that are unpacked for the tests, not installed. */
 export const programCache = `${repository}/node_modules/.cache`
 
-/** The folders of all packages, from the repository's root: `libs/prelude`. */
-export const packages = ['libs', 'apps', 'tools'].flatMap((group) =>
+/** The folders of all packages, from the repository's root: `libs/internal/prelude`. */
+export const packages = ['libs', 'libs/internal', 'apps', 'tools'].flatMap((group) =>
   readdirSync(`${repository}/${group}`)
     .map((name) => `${group}/${name}`)
     .filter((folder) => existsSync(`${repository}/${folder}/package.json`)),

@@ -57,7 +57,7 @@ export const soakParts = [
 /** `count` of the test files whose source matches, chosen by the seed. */
 function draw(seed, count, source) {
   const rank = (file) => createHash('sha256').update(`${seed} ${file}`).digest().readUInt32BE()
-  return filesOf({ files: ['{libs/*,apps/*,tools/conformance}/{src,test}/**/!(*.system).test.ts'] })
+  return filesOf({ files: ['{libs/*,libs/internal/*,apps/*,tools/conformance}/{src,test}/**/!(*.system).test.ts'] })
     .filter((file) => source.test(readFileSync(`${repository}/${file}`, 'utf8')))
     .sort((one, other) => rank(one) - rank(other))
     .slice(0, count)

@@ -9,7 +9,7 @@ const { join } = require('node:path')
 const repository = join(__dirname, '../..')
 const layers = ['prelude', 'pure', 'adapter', 'service', 'testing', 'app', 'tool']
 
-const packages = ['libs', 'apps', 'tools'].flatMap((root) =>
+const packages = ['libs', 'libs/internal', 'apps', 'tools'].flatMap((root) =>
   readdirSync(join(repository, root), { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .flatMap((entry) => {
@@ -37,6 +37,8 @@ const allBut = (...places) => ({
   pathNot: [...places.map((place) => `^${place}(/|\\.ts$)`), tests],
 })
 
+/** The folder that holds a package's folder, as a capture group. */
+const group = '(libs/internal|libs(?!/internal)|apps|tools)'
 const tests = '(\\.test\\.ts$|/test/|/e2e/)'
 const playground = '^apps/console/src/playground/'
 const builtin = (...names) => `^(node:)?(${names.join('|')})(/|$)`
@@ -62,7 +64,7 @@ const layerRules = Object.entries(forbiddenLayers).map(([from, to]) => ({
   to: { path: `^(${[...foldersOf(...to), '-'].join('|')})/`, pathNot: '^$1/' },
 }))
 
-const fleet = '^libs/fleet/src/'
+const fleet = '^libs/internal/fleet/src/'
 /** Pure code of the leader, with which the API answers what the leader would do. */
 const leaderQueries = [
   'backups/backup-queries',
@@ -149,9 +151,9 @@ module.exports = {
           // The file in the data directory that records a forced start; the replica gets it as a port.
           '^libs/replica/src/force-marker\\.ts$',
           // `@cluster/trust/files`: the storage ports on disk.
-          '^libs/trust/src/(trust-directory|trust-lock|trust-repair|history-files|joined-address)\\.ts$',
+          '^libs/internal/trust/src/(trust-directory|trust-lock|trust-repair|history-files|joined-address)\\.ts$',
           // What observes and changes the machine, and two users of pure parts of daemon. The plans are under the rule.
-          '^libs/machine-setup/src/(system/|(fleet-conf|refusal)\\.ts$)',
+          '^libs/internal/machine-setup/src/(system/|(fleet-conf|refusal)\\.ts$)',
           // `@cluster/fleet-ops/node`: the file reader on disk.
           '^libs/fleet-ops/src/node/',
           // The data directory, for decideMemberOrProxy and openProxy.
@@ -161,26 +163,27 @@ module.exports = {
       to: {
         path: [
           builtin('fs', 'net', 'http', 'https', 'http2', 'tls', 'dgram', 'child_process', 'worker_threads'),
-          '^libs/(kv-client|fs|wal|grpc|etcd-api|linux-net|daemon|cli|systemd|supervisor)/',
+          '^libs/kv-client/',
+          '^libs/internal/(fs|wal|grpc|etcd-api|linux-net|daemon|cli|systemd|supervisor)/',
           '^libs/pki/src/files\\.ts$',
         ],
         // values and the port to the kernel: no I/O
-        pathNot: '^libs/linux-net/src/state/',
+        pathNot: '^libs/internal/linux-net/src/state/',
       },
     },
     {
       name: 'linux-net-state-has-no-io',
       comment: 'the values, the diff and the port of linux-net are what services and dry runs may know',
       severity: 'error',
-      from: { path: '^libs/linux-net/src/state/', pathNot: tests },
+      from: { path: '^libs/internal/linux-net/src/state/', pathNot: tests },
       to: { dependencyTypes: ['core'] },
     },
     {
       name: 'linux-net-state-stands-alone',
       comment: 'what starts programs imports the values, never the other way round',
       severity: 'error',
-      from: { path: '^libs/linux-net/src/state/', pathNot: tests },
-      to: { path: '^libs/linux-net/src/(?!state/)' },
+      from: { path: '^libs/internal/linux-net/src/state/', pathNot: tests },
+      to: { path: '^libs/internal/linux-net/src/(?!state/)' },
     },
     {
       name: 'daemons-start-no-program',
@@ -193,19 +196,19 @@ module.exports = {
     {
       name: 'only-linux-net-knows-ffi',
       severity: 'error',
-      from: allBut('libs/linux-net'),
+      from: allBut('libs/internal/linux-net'),
       to: { path: npm('koffi') },
     },
     {
       name: 'only-systemd-knows-d-bus',
       severity: 'error',
-      from: allBut('libs/systemd'),
+      from: allBut('libs/internal/systemd'),
       to: { path: npm('dbus-next') },
     },
     {
       name: 'only-http-knows-node-http',
       severity: 'error',
-      from: allBut('libs/http', 'libs/grpc', 'tools/[^/]+'),
+      from: allBut('libs/internal/http', 'libs/internal/grpc', 'tools/[^/]+'),
       to: { path: builtin('http', 'https', 'http2', 'tls') },
     },
     {
@@ -216,14 +219,14 @@ module.exports = {
         'host-network matches subnets',
       severity: 'error',
       from: allBut(
-        'libs/http',
-        'libs/grpc',
-        'libs/dns',
-        'libs/supervisor',
-        'libs/daemon/src/host-network',
-        'libs/unit-manager/src/port-allocator',
-        'libs/systemd/src/exec-probes',
-        'libs/systemd/src/session-io',
+        'libs/internal/http',
+        'libs/internal/grpc',
+        'libs/internal/dns',
+        'libs/internal/supervisor',
+        'libs/internal/daemon/src/host-network',
+        'libs/internal/unit-manager/src/port-allocator',
+        'libs/internal/systemd/src/exec-probes',
+        'libs/internal/systemd/src/session-io',
         'apps/fleetctl/src/machines/forward',
         'tools/[^/]+',
       ),
@@ -232,13 +235,13 @@ module.exports = {
     {
       name: 'only-daemon-knows-logs-and-metrics',
       severity: 'error',
-      from: allBut('libs/daemon'),
+      from: allBut('libs/internal/daemon'),
       to: { path: npm('pino', 'prom-client') },
     },
     {
       name: 'only-cli-knows-colours',
       severity: 'error',
-      from: allBut('libs/cli'),
+      from: allBut('libs/internal/cli'),
       to: { path: npm('picocolors') },
     },
     {
@@ -247,7 +250,7 @@ module.exports = {
       severity: 'error',
       from: {
         path: sources('prelude', 'pure', 'adapter', 'service'),
-        pathNot: ['^libs/(kv-client|kv-server)/', '^libs/machine-setup/src/system/', tests],
+        pathNot: ['^libs/(kv-client|kv-server)/', '^libs/internal/machine-setup/src/system/', tests],
       },
       to: { path: '^libs/(kv-client|kv-server)/' },
     },
@@ -255,9 +258,9 @@ module.exports = {
       name: 'packages-meet-at-their-names',
       comment: 'import @cluster/x, not a path into another package',
       severity: 'error',
-      from: { path: '^(libs|apps|tools)/([^/]+)/' },
+      from: { path: `^${group}/([^/]+)/` },
       to: {
-        path: '^(libs|apps|tools)/[^/]+/',
+        path: `^${group}/[^/]+/`,
         pathNot: ['^$1/$2/', '^tools/(config|bootstrap)/'],
         dependencyTypes: ['local'],
       },
@@ -268,7 +271,7 @@ module.exports = {
       from: { path: sources(...layers), pathNot: tests },
       // tools/vectors and tools/simulate run fleetctl in their own process.
       to: {
-        path: '(\\.test\\.ts$|^(libs|apps|tools)/[^/]+/(test|e2e)/)',
+        path: `(\\.test\\.ts$|^${group}/[^/]+/(test|e2e)/)`,
         pathNot: '^apps/fleetctl/test/in-process\\.ts$',
       },
     },
@@ -283,7 +286,7 @@ module.exports = {
       name: 'dependencies-are-declared',
       comment: 'what a package imports stands in its own package.json',
       severity: 'error',
-      from: { path: '^(libs|apps|tools)/[^/]+/src/', pathNot: tests },
+      from: { path: `^${group}/[^/]+/src/`, pathNot: tests },
       // vitest is an optional peer of @cluster/testing, which this check does not count as declared.
       to: { dependencyTypes: ['npm-no-pkg', 'npm-unknown'], pathNot: npm('vitest') },
     },
@@ -291,7 +294,7 @@ module.exports = {
   options: {
     doNotFollow: { path: 'node_modules' },
     // Anchored at our own folders: an npm package's dist/ must stay visible.
-    exclude: { path: '^(libs|apps|tools)/[^/]+/(dist|tmp)/|^tools/vectors/sets/' },
+    exclude: { path: `^${group}/[^/]+/(dist|tmp)/|^tools/vectors/sets/` },
     tsPreCompilationDeps: true,
     skipAnalysisNotInRules: true,
     enhancedResolveOptions: {

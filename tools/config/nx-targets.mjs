@@ -4,13 +4,13 @@
  */
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { needs } from '../bootstrap/needs.mjs'
 import { repository } from '../bootstrap/prepare.mjs'
 import { filesOf, packagedCluster, systemSuites } from './system-suites.mjs'
 
 export const createNodesV2 = [
-  '{package.json,{libs,apps,tools}/*/package.json}',
+  '{package.json,{libs,libs/internal,apps,tools}/*/package.json}',
   (manifests, _options, { workspaceRoot }) =>
     manifests.map((manifest) => {
       const root = dirname(manifest)
@@ -20,7 +20,6 @@ export const createNodesV2 = [
 ]
 
 const tsc = 'node node_modules/@typescript/native/bin/tsc'
-const tsup = 'node ../../tools/config/run-tsup.cjs'
 
 export const lintCommands = {
   'lint-style': 'biome check --error-on-warnings .',
@@ -44,12 +43,14 @@ const packageTests = {
 function packageTargets(root, folder) {
   // Extra CA certificates would add a fifth to each build, because Node loads them at every start.
   const inPackage = (command) => ({ command: `NODE_EXTRA_CA_CERTS= ${command}`, options: { cwd: root } })
-  const libraryBuild = root.startsWith('libs/') && inPackage(`${tsup} --config ../../tools/config/tsup.config.ts`)
+  const config = relative(root, 'tools/config')
+  const tsup = `node ${config}/run-tsup.cjs`
+  const libraryBuild = root.startsWith('libs/') && inPackage(`${tsup} --config ${config}/tsup.config.ts`)
   const build = existsSync(join(folder, 'tsup.config.ts')) ? inPackage(tsup) : libraryBuild
   return {
     ...(build && { build }),
     typecheck: inPackage('tsc -p .'),
-    test: inPackage('vitest run --config ../../tools/config/vitest.config.ts'),
+    test: inPackage(`vitest run --config ${config}/vitest.config.ts`),
   }
 }
 
@@ -106,7 +107,7 @@ function suiteTarget(suite) {
  */
 function digestOf(suite) {
   const files = filesOf(suite)
-  const folders = [...files.map(dirname), 'apps/fleetctl/test', 'libs/pki/test', 'libs/systemd/test']
+  const folders = [...files.map(dirname), 'apps/fleetctl/test', 'libs/pki/test', 'libs/internal/systemd/test']
   const fixtures = folders.map(
     (folder) => `${folder}/${folder.includes('/e2e') ? 'boot-cluster.ts' : '**/!(*.test.ts)'}`,
   )

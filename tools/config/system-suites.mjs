@@ -237,7 +237,7 @@ export const systemSuites = [
     name: 'host-node',
     needs: [],
     files: [
-      'libs/{daemon,dns,fs,grpc,http,kv,pki,prelude,replica}/{src,test}/**/!(*.system).test.ts',
+      'libs/{kv,pki,replica,internal/{daemon,dns,fs,grpc,http,prelude}}/{src,test}/**/!(*.system).test.ts',
       'tools/conformance/test/handshakes.test.ts',
     ],
   },

@@ -19,6 +19,7 @@ type Manifest = {
 }
 
 const readManifest = (folder: string): Manifest => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+const repository = process.cwd().replace(/\/libs\/(internal\/)?[^/]+$/, '')
 const manifest = readManifest('.')
 const targets = Object.values(manifest.exports)
 const installed = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies })
@@ -73,7 +74,7 @@ export default defineConfig({
     options.conditions = ['@cluster/source']
   },
   onSuccess: async () => {
-    copyFileSync('../../LICENSE', 'dist/LICENSE')
+    copyFileSync(join(repository, 'LICENSE'), 'dist/LICENSE')
     emitTypes()
   },
 })
@@ -82,7 +83,10 @@ export default defineConfig({
 function emitTypes(): void {
   const emitted = 'dist/emitted'
   // The shared configuration finds the sources relative to the folder of this one.
-  const config = { extends: '../../../tools/config/tsconfig.types.json', compilerOptions: { outDir: 'emitted' } }
+  const config = {
+    extends: join(repository, 'tools/config/tsconfig.types.json'),
+    compilerOptions: { outDir: 'emitted' },
+  }
   writeFileSync('dist/tsconfig.json', JSON.stringify(config))
   const compiler = createRequire(import.meta.url).resolve('@typescript/native/package.json')
   execFileSync(process.execPath, [compiler.replace('package.json', 'bin/tsc'), '-p', 'dist'], { stdio: 'inherit' })
@@ -105,10 +109,10 @@ function copyTypes(from: string, to: string, copied: Set<string>): void {
       return specifier
     }
     const [, name, subpath] = /^@cluster\/([^/]+)(.*)/.exec(specifier) ?? []
-    const types = name && readManifest(`../${name}`).exports[`.${subpath}`]?.types
+    const types = name && readManifest(join(repository, 'node_modules/@cluster', name)).exports[`.${subpath}`]?.types
     if (!name || !types) throw new Error(notInstalled(specifier))
     const bundled = join('dist/bundled', name, relative('dist', types))
-    copyTypes(join('..', name, types), bundled, copied)
+    copyTypes(join(repository, 'node_modules/@cluster', name, types), bundled, copied)
     return relative(dirname(to), bundled)
       .replace(/^(?!\.)/, './')
       .replace(/\.d\.ts$/, '.js')

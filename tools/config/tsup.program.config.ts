@@ -61,11 +61,11 @@ export const lazyFiles = {
   /** `@peculiar/x509` and all of node-forge: they issue certificates and decrypt keys. */
   pki: ['../../libs/pki/src/x509-generators.ts', '../../libs/pki/src/password-encryption.ts'],
   /** The watch of fleet's API, with the parser of server-sent events. */
-  watch: '../../libs/fleet-api/src/watch.ts',
+  watch: '../../libs/internal/fleet-api/src/watch.ts',
   /** The age library, which encrypts backups and secrets. */
-  age: '../../libs/trust/src/age.ts',
+  age: '../../libs/internal/trust/src/age.ts',
   /** TLS, with the code that reads certificates. */
-  tls: '../../libs/http/src/secure.ts',
+  tls: '../../libs/internal/http/src/secure.ts',
   /** The client of etcd's v3 API, with protobufjs. */
   etcd3: '../../libs/kv-client/src/v3/connect.ts',
   /** The server of etcd's v3 API, with protobufjs. */
@@ -152,7 +152,7 @@ export const appFilesWithTunnel = (
   lazy: readonly string[],
 ): Options & { onSuccess: () => Promise<void> } => {
   const base = appFiles(entry, lazy)
-  const { resolve } = createRequire(new URL('../../libs/linux-net/package.json', import.meta.url))
+  const { resolve } = createRequire(new URL('../../libs/internal/linux-net/package.json', import.meta.url))
   return {
     ...base,
     esbuildOptions(options, context) {

@@ -84,7 +84,8 @@ const measuresTurns = /thread-self\/schedstat/
 const workerGroups = {
   programs: /^tools\/(chaos|conformance|lab)\//,
   tools: /^tools\/(?!bench|simulate)/,
-  fleet: /^(tools|apps\/(console|fleetctl)|libs\/(cluster-view|compose|fleet|quadlet|rollout|scheduler|testing|unit-))/,
+  fleet:
+    /^(tools|apps\/(console|fleetctl)|libs\/(internal\/)?(cluster-view|compose|fleet|quadlet|rollout|scheduler|testing|unit-))/,
   store: /./,
 }
 

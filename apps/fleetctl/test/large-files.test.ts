@@ -1,4 +1,4 @@
-/** What fleetctl shows of files above 1 MiB. libs/fleet/test/large-files.test.ts has their way through the cluster. */
+/** What fleetctl shows of files above 1 MiB. libs/internal/fleet/test/large-files.test.ts has their way through the cluster. */
 import { createHash } from 'node:crypto'
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

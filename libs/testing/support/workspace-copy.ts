@@ -54,8 +54,9 @@ function linkPackages(root: string): void {
   mkdirSync(join(root, 'node_modules/@cluster'), { recursive: true })
   for (const name of readdirSync(installed))
     if (name !== '@cluster') symlinkSync(join(installed, name), join(root, 'node_modules', name))
-  for (const group of ['libs', 'apps', 'tools'])
+  for (const group of ['libs', 'libs/internal', 'apps', 'tools'])
     for (const name of readdirSync(join(root, group))) {
+      if (!existsSync(join(root, group, name, 'package.json'))) continue
       symlinkSync(join(root, group, name), join(root, 'node_modules/@cluster', name))
       // What npm could not share stands beside its package.
       const own = join(projectRoot, group, name, 'node_modules')

@@ -15,7 +15,7 @@ const foldersIn = (path: string): readonly string[] =>
 
 const documents = [
   'README.md',
-  ...['libs', 'apps', 'examples'].flatMap(foldersIn),
+  ...['libs', 'libs/internal', 'apps', 'examples'].flatMap(foldersIn),
   ...readdirSync(join(projectRoot, 'docs')).map((name) => `docs/${name}`),
 ].filter((path) => path.endsWith('.md') && existsSync(join(projectRoot, path)))
 

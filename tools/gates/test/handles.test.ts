@@ -58,7 +58,7 @@ it('every Handle comes from createHandle, which makes close idempotent', () => {
   const patterns = publishedLibraries.map(({ folder }) => `${folder}/src/**/!(*.test).ts`)
   // A class cannot spread a handle, so it assigns its `close`.
   const byHand = (path: string): boolean => /\[Symbol\.asyncDispose\](?! = this\.close\b)/.test(read(path))
-  expect(glob.sync(patterns, { cwd: projectRoot }).filter(byHand)).toEqual(['libs/prelude/src/handle.ts'])
+  expect(glob.sync(patterns, { cwd: projectRoot }).filter(byHand)).toEqual(['libs/internal/prelude/src/handle.ts'])
 })
 
 it.each([

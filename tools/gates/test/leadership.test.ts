@@ -5,16 +5,16 @@ import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import glob from 'fast-glob'
 import { expect, it } from 'vitest'
 
-const decider = 'libs/fleet/src/leader/leadership.ts'
+const decider = 'libs/internal/fleet/src/leader/leadership.ts'
 
 /** The other files that read the engine's lease, each with its purpose. */
 const readers = {
-  'libs/fleet/src/api/engine.ts': 'shows the leader',
-  'libs/fleet/src/api/reboots.ts': 'the leader reboots last',
-  'libs/fleet/src/api/scheduling.ts': 'shows the leader',
-  'libs/fleet/src/leader/leader-election.ts': 'takes the lease of a lost machine',
-  'libs/fleet/src/leader/reboots/reboot-coordinator.ts': 'the leader reboots last',
-  'libs/fleet/src/observed-cluster.ts': 'updates its revision',
+  'libs/internal/fleet/src/api/engine.ts': 'shows the leader',
+  'libs/internal/fleet/src/api/reboots.ts': 'the leader reboots last',
+  'libs/internal/fleet/src/api/scheduling.ts': 'shows the leader',
+  'libs/internal/fleet/src/leader/leader-election.ts': 'takes the lease of a lost machine',
+  'libs/internal/fleet/src/leader/reboots/reboot-coordinator.ts': 'the leader reboots last',
+  'libs/internal/fleet/src/observed-cluster.ts': 'updates its revision',
 }
 
 const readsLease = /\.lease\b|\blease\??\.machine|\blease: \{|\b(read|held)Lease\(/
@@ -22,7 +22,9 @@ const holder = String.raw`(lease\??\.machine|\bleader)\b`
 const self = String.raw`(\w+\.)*(machine|agent)\b(?!\.)`
 const comparesHolder = new RegExp(String.raw`${holder} [!=]== ${self}|\b${self} [!=]== [\w?.()]*${holder}`)
 
-const sources = glob.sync('{libs/fleet,apps/fleetd}/src/**/*.ts', { cwd: projectRoot, ignore: ['**/*.test.ts'] }).sort()
+const sources = glob
+  .sync('{libs/internal/fleet,apps/fleetd}/src/**/*.ts', { cwd: projectRoot, ignore: ['**/*.test.ts'] })
+  .sort()
 const filesWith = (pattern: RegExp) =>
   sources.filter((file) => pattern.test(readFileSync(join(projectRoot, file), 'utf8')))
 

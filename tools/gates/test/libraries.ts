@@ -14,8 +14,9 @@ export type Library = {
   readonly dependencies?: Readonly<Record<string, string>>
 }
 
-export const libraries: readonly Library[] = readdirSync(join(projectRoot, 'libs'))
-  .map((name) => ({ folder: `libs/${name}`, manifest: join(projectRoot, 'libs', name, 'package.json') }))
+export const libraries: readonly Library[] = ['libs', 'libs/internal']
+  .flatMap((group) => readdirSync(join(projectRoot, group)).map((name) => `${group}/${name}`))
+  .map((folder) => ({ folder, manifest: join(projectRoot, folder, 'package.json') }))
   .filter(({ manifest }) => existsSync(manifest))
   .map(({ folder, manifest }) => ({ ...JSON.parse(readFileSync(manifest, 'utf8')), folder }))
 

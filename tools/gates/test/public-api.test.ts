@@ -37,7 +37,9 @@ describe('installing a library', () => {
   }
 
   const thatInstall = (dependency: string): readonly string[] =>
-    publishedLibraries.filter(({ name }) => installedWith(name).has(dependency)).map(({ folder }) => folder.slice(5))
+    publishedLibraries
+      .filter(({ name }) => installedWith(name).has(dependency))
+      .map(({ folder }) => folder.replace(/.*\//, ''))
 
   it.each(libraries.filter((library) => library.private))('never needs $name, which is private', ({ name }) => {
     expect(thatInstall(name), 'list it in devDependencies, so that it is bundled').toEqual([])

@@ -14,7 +14,7 @@ it('a program or an example reaches every function, class and constant of the li
   const notSource = ['**/*.test.{ts,tsx}', '**/*.d.ts']
   const programs = [
     'apps/*/src/**/{main,*worker,supervisor,name-server,data}.{ts,tsx}',
-    'libs/*/src/**/*{worker,program}.ts',
+    '{libs,libs/internal}/*/src/**/*{worker,program}.ts',
     // The recorded answers of the originals are a contract, also where they test a function by itself.
     'tools/*/src/**/*.ts',
   ]
@@ -22,9 +22,9 @@ it('a program or an example reaches every function, class and constant of the li
   const standalone = ['libs/scheduler/src/{explain/what-if,rebalance/plan-rebalance,rules/check-plan}.ts']
   const roots = [
     ...find([...programs, ...standalone], notSource),
-    ...find(['examples/**/*.{ts,mjs}', 'libs/*/test/readme*-example.ts']),
+    ...find(['examples/**/*.{ts,mjs}', '{libs,libs/internal}/*/test/readme*-example.ts']),
   ]
-  const sources = find(['{libs,apps}/*/src/**/*.{ts,tsx}'], notSource)
+  const sources = find(['{libs,libs/internal,apps}/*/src/**/*.{ts,tsx}'], notSource)
   const ours = new Set([...roots, ...sources, ...find(['libs/testing/support/*.ts'])])
   const read = (path: string) => (ours.has(path) ? readFileSync(join(projectRoot, path), 'utf8') : undefined)
   const entries = libraries.flatMap(({ folder, name, exports }) =>

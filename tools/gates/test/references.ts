@@ -48,7 +48,7 @@ export function deadLinks(path: string, markdown: string, { paths, documents }: 
 
 /**
  * Tests that a document cites, and that do not exist. A citation is a link to a source file whose text is the title of
- * a test in double quotes, as the source spells it: `["refuses %s"](../libs/http/test/tls.test.ts)`.
+ * a test in double quotes, as the source spells it: `["refuses %s"](../libs/internal/http/test/tls.test.ts)`.
  *
  * @param sources the text of each source file, by its path from the root
  */

@@ -6,7 +6,8 @@ import glob from 'fast-glob'
 import { expect, it } from 'vitest'
 
 /** Every message that these packages see is ours. The adapters below them must read the texts of etcd, systemd and Node. */
-const sources = '{libs/{cluster-view,fleet,fleet-ops,rollout,scheduler},apps/{console,fleetctl}}/src/**/*.{ts,tsx}'
+const sources =
+  '{libs/{fleet-ops,scheduler,internal/{cluster-view,fleet,rollout}},apps/{console,fleetctl}}/src/**/*.{ts,tsx}'
 
 const sentence = String.raw`(\b(message|hint)|\bconflictReason\(\w+\))`
 const search = new RegExp(

@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { projectRoot } from '@cluster/testing/support/workspace-copy'
+import glob from 'fast-glob'
 import { describe, expect, it } from 'vitest'
 
 const tracked = execFileSync('git', ['ls-files', '-z'], { cwd: projectRoot, encoding: 'utf8' })
@@ -11,7 +12,7 @@ const tracked = execFileSync('git', ['ls-files', '-z'], { cwd: projectRoot, enco
   .filter((path) => path !== '' && existsSync(join(projectRoot, path)))
 const recorded = (path: string): boolean => path.startsWith('tools/vectors/sets/')
 const read = (path: string): string => readFileSync(join(projectRoot, path), 'utf8')
-const packages = ['libs', 'apps', 'tools'].flatMap((group) =>
+const packages = ['libs', 'libs/internal', 'apps', 'tools'].flatMap((group) =>
   readdirSync(join(projectRoot, group))
     .filter((name) => existsSync(join(projectRoot, group, name, 'package.json')))
     .map((name) => ({ group, name, folder: `${group}/${name}` })),
@@ -49,15 +50,13 @@ describe('the repository', () => {
 
 it('biome keeps clocks and randomness out of every pure library', () => {
   const pure = packages.filter(({ folder }) => read(`${folder}/package.json`).includes('"layer:pure"'))
-  const lists = read('biome.json').match(/libs\/\{[^}]*\bscheduler\b[^}]*\}/g) ?? []
-  expect(lists).toHaveLength(2)
-  const [list = ''] = lists
-  expect(
-    pure.map(({ folder }) => folder.slice('libs/'.length)).filter((name) => !new RegExp(`[{,]${name}[,}]`).test(list)),
-  ).toEqual([])
+  const overrides: readonly { includes: string[]; plugins?: string[] }[] = JSON.parse(read('biome.json')).overrides
+  const { includes = [] } = overrides.find(({ plugins }) => plugins?.[0]?.includes('no-randomness')) ?? {}
+  const covered = glob.sync(includes, { cwd: projectRoot })
+  expect(pure.map(({ folder }) => `${folder}/src/index.ts`).filter((file) => !covered.includes(file))).toEqual([])
 })
 
-describe.each(packages.filter(({ group }) => group === 'libs'))('$folder', ({ folder }) => {
+describe.each(packages.filter(({ group }) => group.startsWith('libs')))('$folder', ({ folder }) => {
   it('has a README with an example that a test runs, and says which Node it needs', () => {
     expect(read(`${folder}/README.md`)).toMatch(/```(js|ts)\n/)
     expect(existsSync(join(projectRoot, folder, 'test/readme.test.ts'))).toBe(true)

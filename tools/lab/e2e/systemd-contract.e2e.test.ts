@@ -15,7 +15,7 @@ beforeAll(async () => {
   await freshCluster()
   folder = mkdtempSync(join(tmpdir(), 'cluster-contract-'))
   await build({
-    entry: { contract: `${repositoryFolder}/libs/systemd/test/run-contract.ts` },
+    entry: { contract: `${repositoryFolder}/libs/internal/systemd/test/run-contract.ts` },
     outDir: folder,
     format: 'cjs',
     platform: 'node',

@@ -14,7 +14,7 @@ import { repositoryFolder } from './repository.ts'
 
 /** A unit file with the section `[X-Next]` needs cluster version 2. */
 const nextFeature = `{ name: 'next', title: '[X-Next]', version: 2, isUsedBy: (unit) => unit.some(({ section }) => section === 'X-Next') }`
-/** The start of the table of libs/fleet/src/registry/cluster-features.ts. Bundles keep their names. */
+/** The start of the table of libs/internal/fleet/src/registry/cluster-features.ts. Bundles keep their names. */
 const tableStart = /\bclusterFeatures\s*=\s*\[/
 const foldersWithTable = ['apps/fleetd/dist', 'tools/package/dist']
 /** What the packager reads besides `packageInputs`. */

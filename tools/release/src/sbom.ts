@@ -41,7 +41,7 @@ export async function renderSbom({ root, scope }: Project, nodes: readonly Bundl
   const args = ['sbom', '--sbom-format=cyclonedx', '--package-lock-only', '--legacy-peer-deps']
   const whole: Sbom = JSON.parse(await run('npm', args, { cwd: root }))
   const locked: Locked = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages
-  const ours = Object.keys(locked).filter((path) => /^(libs|apps)\/[^/]+$/.test(path))
+  const ours = Object.keys(locked).filter((path) => /^(libs|libs\/internal|apps)\/[^/]+$/.test(path))
   const refOf = (path: string): string =>
     `${locked[path]?.name ?? path.split('node_modules/').at(-1)}@${locked[path]?.version}`
   const [paths, edges] = [new Set(ours), new Map<string, readonly string[]>()]

@@ -51,7 +51,7 @@ export const dataCommandBugs: readonly PlantedBug[] = [
     name: 'backup-password-removed',
     about: 'secret remove deletes the password of the backups unasked',
     promise: ['docs/backups.md', 'refuse to delete it without `--have-backup-password`'],
-    file: 'libs/fleet/src/api/secret-commands.ts',
+    file: 'libs/internal/fleet/src/api/secret-commands.ts',
     find: 'input.secret === backupSecretName && !input.hasBackupPassword',
     replace: 'input.secret === backupSecretName && false',
     test: ['apps/fleetctl/test/data.test.ts', 'no command deletes the password'],
@@ -59,7 +59,7 @@ export const dataCommandBugs: readonly PlantedBug[] = [
   {
     name: 'rename-creates-repository',
     about: 'a renamed unit creates a repository where the real one is not mounted',
-    file: 'libs/rollout/src/data/backup-record.ts',
+    file: 'libs/internal/rollout/src/data/backup-record.ts',
     find: ' || hasRepository === true',
     replace: '',
     promise: ['docs/backups.md', 'also after a rename of its units'],

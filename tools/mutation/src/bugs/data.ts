@@ -9,7 +9,7 @@ export const dataBugs: readonly PlantedBug[] = [
   {
     name: 'transfer-without-pause',
     about: 'the agent lets a unit run during the final pass of its move',
-    file: 'libs/fleet/src/agent/pauses.ts',
+    file: 'libs/internal/fleet/src/agent/pauses.ts',
     find: 'if (transfer === undefined || !isPausedOn(transfer, machine)) return []',
     replace: 'if (transfer === undefined || true) return []',
     promise: [decision, 'the old home takes the complete snapshot'],
@@ -18,7 +18,7 @@ export const dataBugs: readonly PlantedBug[] = [
   {
     name: 'home-before-install',
     about: 'the home changes before the data is on the new machine',
-    file: 'libs/rollout/src/data/plan-backup.ts',
+    file: 'libs/internal/rollout/src/data/plan-backup.ts',
     find: "enter('install', { snapshot, skipped })",
     replace: "enter('switch', { snapshot, skipped })",
     promise: ['ARCHITECTURE.md', 'changes a home before a complete copy is there'],
@@ -27,7 +27,7 @@ export const dataBugs: readonly PlantedBug[] = [
   {
     name: 'transfer-without-budget',
     about: 'a move with data stops its unit without a step',
-    file: 'libs/rollout/src/data/plan-backup.ts',
+    file: 'libs/internal/rollout/src/data/plan-backup.ts',
     find: 'seen.isAdmitted(transfer) ?',
     replace: 'true ?',
     promise: [decision, 'a step within the budget'],
@@ -36,7 +36,7 @@ export const dataBugs: readonly PlantedBug[] = [
   {
     name: 'start-before-restore',
     about: 'apply --restore starts a unit before its data is there',
-    file: 'libs/fleet/src/api/transfers.ts',
+    file: 'libs/internal/fleet/src/api/transfers.ts',
     find: 'keepsStopped: true, isInitial: true',
     replace: 'isInitial: true',
     promise: [decision, 'The units of `apply --restore` stay stopped'],
@@ -45,16 +45,16 @@ export const dataBugs: readonly PlantedBug[] = [
   {
     name: 'late-unit-not-restored',
     about: 'a unit of apply --restore starts empty if its update takes five minutes to reach it',
-    file: 'libs/rollout/src/data/plan-backup.ts',
+    file: 'libs/internal/rollout/src/data/plan-backup.ts',
     find: "|| (state !== undefined && state !== 'done')",
     replace: '',
     promise: [decision, 'however late the update creates them'],
-    test: ['libs/rollout/src/data/plan-backup.test.ts'],
+    test: ['libs/internal/rollout/src/data/plan-backup.test.ts'],
   },
   {
     name: 'restic-message-unmasked',
     about: "restic's message is stored with the password of the repository",
-    file: 'libs/fleet/src/agent/data-tasks.ts',
+    file: 'libs/internal/fleet/src/agent/data-tasks.ts',
     find: 'mask(failure.text)',
     replace: 'failure.text',
     promise: [decision, "masks the values of `restic.env` in restic's messages"],
@@ -63,7 +63,7 @@ export const dataBugs: readonly PlantedBug[] = [
   {
     name: 'restic-message-unmasked-on-new-machine',
     about: "restic's message is not masked on a machine that has the secret for another unit",
-    file: 'libs/fleet/src/agent/secret-sets.ts',
+    file: 'libs/internal/fleet/src/agent/secret-sets.ts',
     find: 'set === also ||',
     replace: '',
     promise: [decision, "masks the values of `restic.env` in restic's messages"],
@@ -72,7 +72,7 @@ export const dataBugs: readonly PlantedBug[] = [
   {
     name: 'destroy-deletes-backup-password',
     about: 'destroy deletes the only password of the backups unasked',
-    file: 'libs/fleet/src/api/application-commands.ts',
+    file: 'libs/internal/fleet/src/api/application-commands.ts',
     find: "application.state !== 'destroying' && secrets.some(",
     replace: 'false && secrets.some(',
     promise: [decision, '`destroy` needs `--have-backup-password`'],
@@ -81,7 +81,7 @@ export const dataBugs: readonly PlantedBug[] = [
   {
     name: 'rename-during-restore',
     about: 'apply removes a unit whose data is half replaced',
-    file: 'libs/fleet/src/api/application-commands.ts',
+    file: 'libs/internal/fleet/src/api/application-commands.ts',
     find: 'isForced ? [] : transferRefusals(',
     replace: 'true ? [] : transferRefusals(',
     promise: [decision, 'refuse to remove or rename a unit'],
@@ -90,7 +90,7 @@ export const dataBugs: readonly PlantedBug[] = [
   {
     name: 'successor-not-paused',
     about: 'a unit of another name starts on data that a restore is replacing',
-    file: 'libs/fleet/src/agent/pauses.ts',
+    file: 'libs/internal/fleet/src/agent/pauses.ts',
     find: 'unit.machine === machine && findSharedPlace(unit, set)',
     replace: 'false',
     promise: [decision, 'any other unit with one of its places'],
@@ -99,16 +99,16 @@ export const dataBugs: readonly PlantedBug[] = [
   {
     name: 'nested-data-unguarded',
     about: 'an agent starts a unit on a directory around the data that another unit uses',
-    file: 'libs/fleet/src/agent/data-writers.ts',
+    file: 'libs/internal/fleet/src/agent/data-writers.ts',
     find: 'dataOverlaps(each, key)',
     replace: 'dataOverlaps(each, key) && each === key',
     promise: ['docs/writing-units.md', 'counts as the same data'],
-    test: ['libs/fleet/src/agent/round-plan.test.ts', 'is held only if the two overlap'],
+    test: ['libs/internal/fleet/src/agent/round-plan.test.ts', 'is held only if the two overlap'],
   },
   {
     name: 'timer-starts-second-writer',
     about: 'a timer stays active while another unit runs on the data of its service',
-    file: 'libs/fleet/src/agent/round-plan.ts',
+    file: 'libs/internal/fleet/src/agent/round-plan.ts',
     find: 'dataWriters.size === 0 ? [] : wanted',
     replace: 'dataWriters.size >= 0 ? [] : wanted',
     promise: ['docs/writing-units.md', "fleetd stops the service's timer, socket or path"],

@@ -2,8 +2,8 @@
 import type { PlantedBug } from '../planted-bug.ts'
 
 const page = 'docs/decisions/049-memory.md'
-const releaser = 'libs/prelude/src/system-memory.ts'
-const releaserTest = 'libs/prelude/src/system-memory.test.ts'
+const releaser = 'libs/internal/prelude/src/system-memory.ts'
+const releaserTest = 'libs/internal/prelude/src/system-memory.test.ts'
 
 export const memoryBugs: readonly PlantedBug[] = [
   {
@@ -55,9 +55,9 @@ export const memoryBugs: readonly PlantedBug[] = [
     name: 'pause-ignores-election-timeout',
     about: 'The consensus thread compacts its heap for longer than a short election timeout.',
     promise: ['docs/decisions/049-memory.md', 'pauses for at most half the election timeout'],
-    file: 'libs/prelude/src/system-memory.ts',
+    file: 'libs/internal/prelude/src/system-memory.ts',
     find: 'Math.min(pauseMsMax, pauseMsDefault) / collectionsPerPause',
     replace: 'pauseMsDefault / collectionsPerPause',
-    test: ['libs/prelude/src/system-memory.test.ts', 'keeps a pause below'],
+    test: ['libs/internal/prelude/src/system-memory.test.ts', 'keeps a pause below'],
   },
 ]

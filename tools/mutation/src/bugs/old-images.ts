@@ -1,9 +1,9 @@
 /** Bugs against the promises about machines that are set back to an old disk image. */
 import type { PlantedBug } from '../planted-bug.ts'
 
-const comparison = 'libs/trust/src/store-history.ts'
-const table = 'libs/trust/src/store-history.test.ts'
-const protocol = 'libs/trust/src/member-fence.test.ts'
+const comparison = 'libs/internal/trust/src/store-history.ts'
+const table = 'libs/internal/trust/src/store-history.test.ts'
+const protocol = 'libs/internal/trust/src/member-fence.test.ts'
 const forgery = { promise: ['docs/security.md', '[^fence-signer]'], test: [protocol, 'no stranger'] } as const
 
 export const oldImageBugs: readonly PlantedBug[] = [
@@ -20,7 +20,7 @@ export const oldImageBugs: readonly PlantedBug[] = [
     name: 'fence-forgotten',
     about: 'a fenced member serves again after a restart',
     promise: ['ARCHITECTURE.md', 'A member serves after it has seen proof that it is from the past'],
-    file: 'libs/trust/src/member-fence.ts',
+    file: 'libs/internal/trust/src/member-fence.ts',
     find: 'if (earlier !== undefined) stop(earlier)',
     replace: '',
     test: [protocol, 'is fenced by a member that dials it'],
@@ -47,7 +47,7 @@ export const oldImageBugs: readonly PlantedBug[] = [
     name: 'former-members-not-asked',
     about: 'a restored cluster never dials the former members',
     promise: ['docs/operating.md', '`fleetctl status` on both reports `second-cluster`'],
-    file: 'libs/trust/src/member-fence.ts',
+    file: 'libs/internal/trust/src/member-fence.ts',
     find: '...ofMembers, ...ofFormer]',
     replace: '...ofMembers]',
     test: [protocol, 'a restored cluster finds'],
@@ -56,7 +56,7 @@ export const oldImageBugs: readonly PlantedBug[] = [
     name: 'agent-forgets-position',
     about: 'an agent follows the first store that answers after its restart',
     promise: ['docs/operating.md', 'An agent never follows a store that has gone back'],
-    file: 'libs/trust/src/agent-history.ts',
+    file: 'libs/internal/trust/src/agent-history.ts',
     find: 'if (isNews || clock',
     replace: 'if (clock',
     test: [protocol, 'an agent sends nothing'],
@@ -65,7 +65,7 @@ export const oldImageBugs: readonly PlantedBug[] = [
     name: 'retired-ca-fences',
     about: 'a certificate of a retired CA can fence a member',
     ...forgery,
-    file: 'libs/trust/src/signed-statement.ts',
+    file: 'libs/internal/trust/src/signed-statement.ts',
     find: 'isCurrent && !isRevoked',
     replace: '!isRevoked',
   },
@@ -73,7 +73,7 @@ export const oldImageBugs: readonly PlantedBug[] = [
     name: 'revoked-member-fences',
     about: 'a revoked member can fence a member',
     ...forgery,
-    file: 'libs/trust/src/signed-statement.ts',
+    file: 'libs/internal/trust/src/signed-statement.ts',
     find: 'isCurrent && !isRevoked',
     replace: 'isCurrent',
   },
@@ -81,7 +81,7 @@ export const oldImageBugs: readonly PlantedBug[] = [
     name: 'agent-fences',
     about: "an agent's own word can fence a member",
     ...forgery,
-    file: 'libs/trust/src/history-exchange.ts',
+    file: 'libs/internal/trust/src/history-exchange.ts',
     find: 'signer.isMember && ',
     replace: '',
   },

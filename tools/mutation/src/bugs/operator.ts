@@ -5,7 +5,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'crashes-not-added-up',
     about: 'a revision is done although its instances and its spare crash in turn',
-    file: 'libs/rollout/src/planner/group-progress.ts',
+    file: 'libs/internal/rollout/src/planner/group-progress.ts',
     find: 'const servers = isRolling ?',
     replace: 'const servers = false ?',
     promise: ['docs/deploying.md', 'Crashes count over all instances and spares'],
@@ -14,7 +14,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'started-predecessor-downgrades',
     about: 'the predecessor of a renamed unit can be started, and takes the data back at the next boot',
-    file: 'libs/fleet/src/api/put-unit.ts',
+    file: 'libs/internal/fleet/src/api/put-unit.ts',
     find: 'const refusal = isRevived ?',
     replace: 'const refusal = false ?',
     promise: ['docs/deploying.md', '`rollback` does not downgrade a unit with data unasked'],
@@ -26,7 +26,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'replay-restarted',
     about: 'a database that replays its log is restarted after ReadyTimeoutSec=',
-    file: 'libs/rollout/src/planner/instances.ts',
+    file: 'libs/internal/rollout/src/planner/instances.ts',
     find: 'const failing = isOverdue ? undefined : found',
     replace: 'const failing = found',
     promise: ['docs/writing-units.md', 'A unit with data is not killed for a slow start'],
@@ -35,7 +35,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'stop-counts-as-start',
     about: 'ReadyTimeoutSec= counts the stop of the old process',
-    file: 'libs/fleet/src/leader/rollout/runs.ts',
+    file: 'libs/internal/fleet/src/leader/rollout/runs.ts',
     find: 'isStopping: isStopping(state) || undefined,',
     replace: '',
     promise: ['docs/writing-units.md', 'It counts from the start of the new process'],
@@ -53,7 +53,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'home-by-unit-name',
     about: 'a renamed unit does not get the home of its data',
-    file: 'libs/fleet/src/registry/data-copies.ts',
+    file: 'libs/internal/fleet/src/registry/data-copies.ts',
     find: 'machine === undefined || unused.has(unit)',
     replace: 'machine === undefined || unused.size >= 0',
     promise: ['ARCHITECTURE.md', 'A sticky unit gets a new home although its data has one'],
@@ -62,7 +62,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'second-writer-starts',
     about: 'an agent starts a unit on data that another unit uses',
-    file: 'libs/fleet/src/agent/data-writers.ts',
+    file: 'libs/internal/fleet/src/agent/data-writers.ts',
     find: 'if (own.length === 0) return undefined',
     replace: 'if (own.length >= 0) return undefined',
     promise: ['docs/writing-units.md', 'one machine and one writer at a time'],
@@ -80,7 +80,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'silent-database-leaves-name',
     about: 'a database that still runs leaves its name when its fleetd is away',
-    file: 'libs/rollout/src/names.ts',
+    file: 'libs/internal/rollout/src/names.ts',
     find: "machine.status === 'lost' ? unit.holdOn(id) : undefined",
     replace: 'undefined',
     promise: ['docs/names.md', 'A name keeps an instance that nothing can replace'],
@@ -89,7 +89,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'rollback-downgrades',
     about: 'a rollback starts an earlier version of a database that the operator has not named',
-    file: 'libs/rollout/src/commit.ts',
+    file: 'libs/internal/rollout/src/commit.ts',
     find: 'ahead.filter(({ group }) => !isNamed(group.name))',
     replace: 'ahead.slice(0, 0)',
     promise: ['docs/deploying.md', '`rollback` does not downgrade a unit with data unasked'],
@@ -98,7 +98,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'job-has-deadline',
     about: '`ReadyTimeoutSec=` applies to a running oneshot',
-    file: 'libs/rollout/src/planner/instances.ts',
+    file: 'libs/internal/rollout/src/planner/instances.ts',
     find: 'unit.settings?.isOneshot === true && run?.isExecuting === true',
     replace: 'false',
     promise: ['docs/migrations.md', '`ReadyTimeoutSec=` does not apply while it runs'],
@@ -107,7 +107,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'step-ends-job',
     about: 'a drain, a move or an update stops a running oneshot',
-    file: 'libs/rollout/src/planner/admission.ts',
+    file: 'libs/internal/rollout/src/planner/admission.ts',
     find: 'if (job !== undefined) return job',
     replace: '',
     promise: ['docs/jobs.md', 'A running oneshot runs to its end'],
@@ -116,7 +116,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'timer-runs-into-move',
     about: 'a timer starts its job while a half-written move waits for the next leader',
-    file: 'libs/fleet/src/leader/rollout/runs.ts',
+    file: 'libs/internal/fleet/src/leader/rollout/runs.ts',
     find: 'isMove && !isPaused ?',
     replace: 'false ?',
     promise: ['docs/jobs.md', 'A running oneshot runs to its end'],
@@ -125,7 +125,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'stored-step-ends-job',
     about: 'the next leader carries out a stored update, although a job has begun since',
-    file: 'libs/rollout/src/planner/plan-group.ts',
+    file: 'libs/internal/rollout/src/planner/plan-group.ts',
     find: 'if (wouldEndJob(round, instance, step, goal)) return true',
     replace: '',
     promise: ['docs/jobs.md', 'A running oneshot runs to its end'],
@@ -134,7 +134,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'predecessor-is-companion',
     about: 'an agent starts a renamed container while its predecessor is still stopping',
-    file: 'libs/fleet/src/agent/data-writers.ts',
+    file: 'libs/internal/fleet/src/agent/data-writers.ts',
     find: "two?.targetState !== 'inactive' &&",
     replace: '',
     promise: ['docs/writing-units.md', 'one machine and one writer at a time'],
@@ -143,7 +143,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'update-ends-starting-job',
     about: 'an update cuts off a job whose start was queued',
-    file: 'libs/rollout/src/planner/admission.ts',
+    file: 'libs/internal/rollout/src/planner/admission.ts',
     find: 'if (starting !== undefined) return starting',
     replace: '',
     promise: ['docs/jobs.md', 'A running oneshot runs to its end'],
@@ -152,7 +152,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'destroy-forgets-partial-data',
     about: '`destroy` removes the record that keeps units off half-replaced data',
-    file: 'libs/fleet/src/api/application-commands.ts',
+    file: 'libs/internal/fleet/src/api/application-commands.ts',
     find: 'if (unsafe !== undefined) return err(unsafe)',
     replace: '',
     promise: ['docs/backups.md', 'If it has begun to replace data, `destroy` needs `--force`'],
@@ -161,7 +161,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'withdrawn-unit-starts',
     about: 'an agent starts a unit that has moved away during the daemon-reload',
-    file: 'libs/fleet/src/agent/execute.ts',
+    file: 'libs/internal/fleet/src/agent/execute.ts',
     find: 'if (isWithdrawn(unit))',
     replace: 'if (false)',
     promise: ['tools/simulate/README.md', 'Nothing runs that the operator did not ask to run'],

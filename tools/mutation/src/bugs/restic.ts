@@ -1,8 +1,8 @@
 /** Bugs against the promises of `fleet-data`, which runs restic on the machines. */
 import type { PlantedBug } from '../planted-bug.ts'
 
-const source = 'libs/systemd/src/backup'
-const [readme, tests] = ['libs/systemd/README.md', `${source}/backup.test.ts`]
+const source = 'libs/internal/systemd/src/backup'
+const [readme, tests] = ['libs/internal/systemd/README.md', `${source}/backup.test.ts`]
 
 export const resticBugs: readonly PlantedBug[] = [
   {
@@ -44,11 +44,11 @@ export const resticBugs: readonly PlantedBug[] = [
   {
     name: 'backup-interrupts-long-replay',
     about: 'a backup stops a database whose replay has outlasted ReadyTimeoutSec=',
-    file: 'libs/fleet/src/agent/data-tasks.ts',
+    file: 'libs/internal/fleet/src/agent/data-tasks.ts',
     find: "?? 'passing') !== 'passing'",
     replace: "?? 'passing') === 'starting'",
     promise: ['docs/databases.md', 'no backup stops it'],
-    test: ['libs/fleet/src/agent/data-tasks.test.ts', 'a backup must not stop'],
+    test: ['libs/internal/fleet/src/agent/data-tasks.test.ts', 'a backup must not stop'],
   },
   {
     name: 'backup-displaces-the-same-day',

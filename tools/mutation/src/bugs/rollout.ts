@@ -1,7 +1,7 @@
 /** Mistakes in rolling updates. The simulation must find each within 500 seeds. */
 import type { Mutation } from '../planted-bug.ts'
 
-const planner = (file: string): string => `libs/rollout/src/planner/${file}.ts`
+const planner = (file: string): string => `libs/internal/rollout/src/planner/${file}.ts`
 
 export const rolloutBugs: readonly Mutation[] = [
   {
@@ -35,14 +35,14 @@ export const rolloutBugs: readonly Mutation[] = [
   {
     name: 'missing-is-lost',
     about: 'a global unit gets its new text while machines have not registered again yet after an outage',
-    file: 'libs/fleet/src/leader/rollout/observation.ts',
+    file: 'libs/internal/fleet/src/leader/rollout/observation.ts',
     find: '...missingMachines()].sort()',
     replace: '].sort()',
   },
   {
     name: 'no-deadline-alarm',
     about: 'the leader does not wake up at a deadline',
-    file: 'libs/fleet/src/leader/rollout/rollout-planner.ts',
+    file: 'libs/internal/fleet/src/leader/rollout/rollout-planner.ts',
     find: 'Math.min(wakeAtMs, nextLossAtMs)',
     replace: 'nextLossAtMs',
   },

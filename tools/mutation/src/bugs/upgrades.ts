@@ -2,7 +2,7 @@
 import type { PlantedBug } from '../planted-bug.ts'
 
 const page = 'docs/upgrading.md'
-const versionTest = 'libs/fleet/test/cluster-version.test.ts'
+const versionTest = 'libs/internal/fleet/test/cluster-version.test.ts'
 const setup = 'tools/package/files/setup'
 const setupTest = 'tools/package/test/setup.test.ts'
 
@@ -11,7 +11,7 @@ export const upgradeBugs: readonly PlantedBug[] = [
     name: 'feature-ignores-one-machine',
     about: 'A new feature is admitted while a single machine lacks it.',
     promise: ['ARCHITECTURE.md', 'A feature is accepted while a machine of the cluster lacks it'],
-    file: 'libs/fleet/src/registry/cluster-version.ts',
+    file: 'libs/internal/fleet/src/registry/cluster-version.ts',
     find: 'if (machines.length > 0) return { feature, machines }',
     replace: 'if (machines.length > 1) return { feature, machines }',
     test: [versionTest, 'refuses a feature while a machine lacks it'],
@@ -20,7 +20,7 @@ export const upgradeBugs: readonly PlantedBug[] = [
     name: 'feature-ignores-down-machine',
     about: 'A new feature is admitted while an old machine is down.',
     promise: [page, 'A machine that is down counts too'],
-    file: 'libs/fleet/src/registry/cluster-version.ts',
+    file: 'libs/internal/fleet/src/registry/cluster-version.ts',
     find: '[...view.records.machineRecord, ...view.machines]',
     replace: '[...view.machines]',
     test: [versionTest, 'a new feature waits for'],
@@ -29,7 +29,7 @@ export const upgradeBugs: readonly PlantedBug[] = [
     name: 'old-engine-leads-new-features',
     about: 'The engine version stays at 1 when the cluster version is raised.',
     promise: [page, 'A machine that is too old never leads'],
-    file: 'libs/fleet/src/leader/leadership.ts',
+    file: 'libs/internal/fleet/src/leader/leadership.ts',
     find: 'Math.min(engineVersion, clusterVersionOf(view))',
     replace: 'Math.min(engineVersion - 1, clusterVersionOf(view))',
     test: [versionTest, 'refuses a feature while a machine lacks it'],

@@ -11,7 +11,9 @@ const thrown = /(?<=(?:new \w+Error(?:<\w+>)?|\bsuper)\(\s*')[a-z-]+\/[a-z-]+(?=
 
 /** @throws Error if a code has no comment, begins with the same sentence as another, or is in no union */
 export function errorCodesPage({ files, read }: Pick<Repository, 'files' | 'read'>): Page {
-  const sources = files.filter((path) => /^(libs|apps)\/[^/]+\/src\/.*(?<!\.test)\.ts$/.test(path)).map(read)
+  const sources = files
+    .filter((path) => /^(libs|libs\/internal|apps)\/[^/]+\/src\/.*(?<!\.test)\.ts$/.test(path))
+    .map(read)
   const codes = sources.flatMap(declaredCodes).sort((one, other) => one.name.localeCompare(other.name, 'en'))
   const problems = findProblems(codes, new Set(sources.flatMap((source) => source.match(thrown) ?? [])))
   if (problems.length > 0)
