@@ -85,7 +85,7 @@ const workerGroups = {
   programs: /^tools\/(chaos|conformance|lab)\//,
   tools: /^tools\/(?!bench|simulate)/,
   fleet:
-    /^(tools|apps\/(console|fleetctl)|libs\/(internal\/)?(cluster-view|compose|fleet|quadlet|rollout|scheduler|testing|unit-))/,
+    /^(tools|apps\/(console|fleetctl)|libs\/(internal\/)?(cluster-view|compose|fleet|rollout|scheduler|testing|unit-))/,
   store: /./,
 }
 

@@ -38,6 +38,9 @@ export {
   type SpecifierValues,
 } from './names/specifiers.ts'
 export { instantiate, mangleUnitName, parseUnitName, type UnitName, type UnitNameParts } from './names/unit-name.ts'
+export type { QuadletErrorKind, QuadletProblem, QuadletWarningKind } from './quadlet/problem.ts'
+export type { TranslateOptions } from './quadlet/quadlet.ts'
+export { type QuadletFile, type QuadletService, type TranslationResult, translateQuadlet } from './quadlet/translate.ts'
 export { encodeText } from './syntax/byte-text.ts'
 export { addValue, escapeLiteralValue, removeValue, setValue } from './syntax/edit.ts'
 export { parseUnitFile, renderUnitFile, type UnitFile, type UnitFileBlock } from './syntax/source.ts'

@@ -92,6 +92,47 @@ export {
 } from './names/escape.ts'
 export { createSpecifierExpander } from './names/specifiers.ts'
 export { isLoadableName, templateOf, unitNameParts, unitTypes } from './names/unit-name.ts'
+export {
+  buildClusterUnits,
+  kubeVolumeLines,
+  localPathsOf,
+  placeOf,
+  type QuadletFileSet,
+  type QuadletUnit,
+  type TranslatedQuadletSet,
+  translateQuadletSet,
+} from './quadlet/cluster-units.ts'
+export { asPeer, checkColocation, colocationLines, findStickyUnits, stickyLines } from './quadlet/colocation.ts'
+export type { ClusterUnits } from './quadlet/existing-units.ts'
+export { applicationKey, checkRecreation, findResourceUsers } from './quadlet/existing-units.ts'
+export type { LocalFile } from './quadlet/files-unit.ts'
+export { fileWriterWarnings, renderSeedScript } from './quadlet/files-unit.ts'
+export {
+  createdResourceName,
+  createsResource,
+  type FolderUnit,
+  hasFleetKey,
+  isResourceUnit,
+  unitsNamedBy,
+} from './quadlet/folder-unit.ts'
+export { impliedSettingLines, needsApply } from './quadlet/implied-settings.ts'
+export { findLoadOnlyUnits } from './quadlet/load-only.ts'
+export { isError } from './quadlet/problem.ts'
+export { isHostVariable } from './quadlet/secrets.ts'
+export { holdsPrivateKey, shippedOwner } from './quadlet/shipping-rules.ts'
+export { checkGeneratedUnits, createSourceLineFinder, type SourceLineFinder } from './quadlet/source-lines.ts'
+export { isQuadletFile } from './quadlet/translate.ts'
+export {
+  directoryOf,
+  dropInsOf,
+  fileNameOf,
+  findIgnoredUnitFiles,
+  findSourceLine,
+  isDropInPath,
+  isSkippedName,
+  isUnitSourcePath,
+  selectUnitSources,
+} from './quadlet/unit-sources.ts'
 export { byteLength, decodeBytes } from './syntax/byte-text.ts'
 export { type KnownOption, knownOption, knownOptions } from './syntax/known-options.ts'
 export { quoteWord, relaxedEscapeWordSyntax, splitWords, wordsUntilError } from './syntax/words.ts'

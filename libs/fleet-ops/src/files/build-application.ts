@@ -1,8 +1,8 @@
 /** Builds the revision of a directory, whether it has unit files or a Compose project. fleetctl and the SDK both do it here. */
 import { err, ok, type Result } from '@cluster/prelude'
-import { isDropInPath } from '@cluster/quadlet/internal'
 import { buildRevision, type SourceProblem, type SourceTree } from '@cluster/rollout'
 import { errorAt, readUnitSources, warningAt } from '@cluster/rollout/internal'
+import { isDropInPath } from '@cluster/unit-file/internal'
 import type { ApplicationSource, BuiltApplication } from './application-source.ts'
 import { composeFileOf, isComposePath } from './compose-file.ts'
 

@@ -3,7 +3,6 @@
 import { type Conversion, convertProject, loadProject } from '@cluster/compose'
 import { err, ok, type Result } from '@cluster/prelude'
 import { listDirectories } from '@cluster/prelude/internal'
-import { isError } from '@cluster/quadlet/internal'
 import {
   buildRevision,
   createSourceTree,
@@ -11,6 +10,7 @@ import {
   type SourceProblem,
   type SourceTree,
 } from '@cluster/rollout'
+import { isError } from '@cluster/unit-file/internal'
 import type { ApplicationSource, BuiltApplication } from './application-source.ts'
 import { layerTrees } from './overlay.ts'
 

@@ -3,27 +3,29 @@
  * generated units with the plain ones, and reports every finding at a line of the user's own file.
  */
 
+import type { SourceProblem } from '@cluster/rollout'
+import { findHiddenUnitDirectory, isResolvedByApply, readUnitSources } from '@cluster/rollout/internal'
+import {
+  type LintFile,
+  type LintFinding,
+  type QuadletFile,
+  readOptionsOrEmpty,
+  translateQuadlet,
+} from '@cluster/unit-file'
 import {
   type ClusterUnits,
-  isQuadletFile,
-  type QuadletFile,
-  translateQuadlet,
-  translateQuadletSet,
-} from '@cluster/quadlet'
-import {
   createSourceLineFinder,
+  decodeBytes,
   directoryOf,
   fileNameOf,
   findIgnoredUnitFiles,
   isDropInPath,
   isError,
+  isQuadletFile,
   needsApply,
   type SourceLineFinder,
-} from '@cluster/quadlet/internal'
-import type { SourceProblem } from '@cluster/rollout'
-import { findHiddenUnitDirectory, isResolvedByApply, readUnitSources } from '@cluster/rollout/internal'
-import { type LintFile, type LintFinding, readOptionsOrEmpty } from '@cluster/unit-file'
-import { decodeBytes } from '@cluster/unit-file/internal'
+  translateQuadletSet,
+} from '@cluster/unit-file/internal'
 import { readApplication } from './read-application.ts'
 import type { LocalDirectory, UnitFileReader } from './read-unit-files.ts'
 import { buildForSubmission } from './shipped-files.ts'

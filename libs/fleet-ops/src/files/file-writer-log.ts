@@ -1,6 +1,6 @@
 /** Reads what the unit that writes a directory's files has found on its machine. */
 import { isFleetApiError } from '@cluster/fleet-api/browser'
-import { fileWriterWarnings } from '@cluster/quadlet/internal'
+import { fileWriterWarnings } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'
 
 /** The warnings of the unit's last run, such as a file that changed on both sides; none if fleetd gives no log. It throws only on abort. */

@@ -1,17 +1,18 @@
 /** Expands the Quadlet files among a command's arguments, and presents the results as ordinary unit files. */
 
+import type { SourceProblem } from '@cluster/rollout'
+import { errorAt, readUnitSources, warningAt } from '@cluster/rollout/internal'
+import { type QuadletFile, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import {
   buildClusterUnits,
   type ClusterUnits,
-  type QuadletFile,
+  createSourceLineFinder,
+  directoryOf,
+  fileNameOf,
   type QuadletUnit,
   type TranslatedQuadletSet,
   translateQuadletSet,
-} from '@cluster/quadlet'
-import { createSourceLineFinder, directoryOf, fileNameOf } from '@cluster/quadlet/internal'
-import type { SourceProblem } from '@cluster/rollout'
-import { errorAt, readUnitSources, warningAt } from '@cluster/rollout/internal'
-import { readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
+} from '@cluster/unit-file/internal'
 import { quadletSuffix } from './quadlet-types.ts'
 import type { UnitFileReader } from './read-unit-files.ts'
 import { buildForSubmission } from './shipped-files.ts'

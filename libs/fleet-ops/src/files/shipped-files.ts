@@ -1,11 +1,19 @@
 /** Builds the units of a single Quadlet file with the local files that come along. The rules are those of `apply`. */
 
-import { buildClusterUnits, type ClusterUnits, type LocalFile, type TranslatedQuadletSet } from '@cluster/quadlet'
-import { checkGeneratedUnits, localPathsOf, placeOf, shippedOwner } from '@cluster/quadlet/internal'
 import type { SourceProblem, SourceTree } from '@cluster/rollout'
 import { attributesOf, expandUnitPath, readShareable, walkShippedPath } from '@cluster/rollout/internal'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
-import { findLocalData } from '@cluster/unit-file/internal'
+import {
+  buildClusterUnits,
+  type ClusterUnits,
+  checkGeneratedUnits,
+  findLocalData,
+  type LocalFile,
+  localPathsOf,
+  placeOf,
+  shippedOwner,
+  type TranslatedQuadletSet,
+} from '@cluster/unit-file/internal'
 import { quadletSuffix } from './quadlet-types.ts'
 
 /** The limits of one Quadlet file's files. They are part of a unit, and the store would refuse much more. */

@@ -1,8 +1,12 @@
 /** Loads and converts a project in memory, and runs its units on the model of systemd in `@cluster/unit-file`. */
 import { ok } from '@cluster/prelude'
-import { type ClusterUnits, translateQuadlet } from '@cluster/quadlet'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
-import { expandCommandArguments, parseEnvironmentFile, parseExecLine } from '@cluster/unit-file/internal'
+import { readOptionsOrEmpty, translateQuadlet } from '@cluster/unit-file'
+import {
+  type ClusterUnits,
+  expandCommandArguments,
+  parseEnvironmentFile,
+  parseExecLine,
+} from '@cluster/unit-file/internal'
 import {
   type Conversion,
   convertProject,

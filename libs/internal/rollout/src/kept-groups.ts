@@ -3,9 +3,8 @@
  * its data, so no command starts an older one on that data unless the operator names the group.
  */
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import { createsResource } from '@cluster/quadlet/internal'
 import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
-import { dataKey, findDataPlaces, listedUnits, parseFleetName } from '@cluster/unit-file/internal'
+import { createsResource, dataKey, findDataPlaces, listedUnits, parseFleetName } from '@cluster/unit-file/internal'
 import type { StoredApplication } from './application.ts'
 import { isBackupUnit } from './data/backup-set.ts'
 import { guardsData, settingsOf } from './planner/unit-text.ts'

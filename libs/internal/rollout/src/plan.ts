@@ -1,11 +1,11 @@
 /** The plan of a proposal: what it does to each unit that the cluster has now. */
 
 import { getOrCreate, groupBy, SetMultimap } from '@cluster/prelude/internal'
-import { findResourceUsers } from '@cluster/quadlet/internal'
 import { readFleetSettings, readOptionsOrEmpty, type UnitOption, type UnitTextChange } from '@cluster/unit-file'
 import {
   classifyUnitChange,
   findLocalData,
+  findResourceUsers,
   listedUnits,
   parseFleetName,
   readBackupSettings,

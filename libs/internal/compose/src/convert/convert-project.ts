@@ -1,6 +1,6 @@
 /** Converts a loaded project to Quadlet files and the values of secrets. docs/coming-from/compose.md has the table of keys. */
 import type { Result } from '@cluster/prelude'
-import type { ClusterUnits } from '@cluster/quadlet'
+import type { ClusterUnits } from '@cluster/unit-file/internal'
 import { resolvePath } from '../directory.ts'
 import type { Project } from '../load/load-project.ts'
 import { type ComposeProblem, createProblems } from '../problem.ts'

@@ -1,8 +1,7 @@
 /** What the cluster has already: networks to join, and data that a renamed service or directory must not lose. */
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import type { ClusterUnits } from '@cluster/quadlet'
-import { applicationKey, createdResourceName } from '@cluster/quadlet/internal'
-import { findLocalData, readRequirements } from '@cluster/unit-file/internal'
+import type { ClusterUnits } from '@cluster/unit-file/internal'
+import { applicationKey, createdResourceName, findLocalData, readRequirements } from '@cluster/unit-file/internal'
 import type { Project } from '../load/load-project.ts'
 import type { Mount } from '../load/mounts.ts'
 import type { Problems } from '../problem.ts'

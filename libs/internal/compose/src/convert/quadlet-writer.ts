@@ -3,8 +3,7 @@
  * that must not be in the text go into secrets of the file's own, from which systemd or podman reads them.
  */
 import { getOrCreate } from '@cluster/prelude/internal'
-import { isHostVariable } from '@cluster/quadlet/internal'
-import { fileSetsDirectory, quoteWord, secretsPlaceholder } from '@cluster/unit-file/internal'
+import { fileSetsDirectory, isHostVariable, quoteWord, secretsPlaceholder } from '@cluster/unit-file/internal'
 import type { Place } from '../problem.ts'
 import type { Value } from '../value.ts'
 import { addSecret, type Context } from './context.ts'

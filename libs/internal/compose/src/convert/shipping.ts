@@ -1,5 +1,5 @@
 /** Decides which files of the project's directory travel with the units. */
-import { fileNameOf, holdsPrivateKey } from '@cluster/quadlet/internal'
+import { fileNameOf, holdsPrivateKey } from '@cluster/unit-file/internal'
 import { type DirectoryEntry, joinPath, readBytes, textBytesMax } from '../directory.ts'
 import type { Place } from '../problem.ts'
 import type { Context } from './context.ts'

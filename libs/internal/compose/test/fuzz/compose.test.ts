@@ -1,6 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the variables of Compose and systemd
-import { translateQuadlet } from '@cluster/quadlet'
+
 import { fuzz } from '@cluster/testing/support/fuzz'
+import { translateQuadlet } from '@cluster/unit-file'
 import { expect } from 'vitest'
 import { convert } from '../convert.ts'
 

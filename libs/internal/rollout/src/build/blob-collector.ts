@@ -1,6 +1,6 @@
 /** Takes the user's files into a revision: small ones as blobs for the store, the others as large files. */
 import { err, ok, type Result } from '@cluster/prelude'
-import { holdsPrivateKey, isUnitSourcePath } from '@cluster/quadlet/internal'
+import { holdsPrivateKey, isUnitSourcePath } from '@cluster/unit-file/internal'
 import { type FileEntry, revisionLimits } from '../revision.ts'
 import { type ArchivedFile, archivePath, encodeArchive, shownPath, splitIntoArchives } from './archive.ts'
 import { sha256Hex } from './encoding.ts'

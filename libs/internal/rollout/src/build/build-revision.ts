@@ -2,7 +2,8 @@
 
 import { err, ok, type Result } from '@cluster/prelude'
 import { groupBy } from '@cluster/prelude/internal'
-import type { ClusterUnits } from '@cluster/quadlet'
+import { checkUnit, hashOptions, readFleetSettings, renderOptions, type UnitOption } from '@cluster/unit-file'
+import type { ClusterUnits } from '@cluster/unit-file/internal'
 import {
   applicationKey,
   findLoadOnlyUnits,
@@ -10,10 +11,10 @@ import {
   hasFleetKey,
   isError,
   isResourceUnit,
+  parseFleetName,
   placeOf,
-} from '@cluster/quadlet/internal'
-import { checkUnit, hashOptions, readFleetSettings, renderOptions, type UnitOption } from '@cluster/unit-file'
-import { parseFleetName, renderHostPathCommand } from '@cluster/unit-file/internal'
+  renderHostPathCommand,
+} from '@cluster/unit-file/internal'
 import { homeUnitOf } from '../renames.ts'
 import { type Revision, type RevisionGroup, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'

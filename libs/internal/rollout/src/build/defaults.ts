@@ -1,10 +1,11 @@
 /** The defaults of `apply`. They are written into the stored text, so that a unit has one reading. */
-import { hasFleetKey } from '@cluster/quadlet/internal'
+
 import { readFleetSettings } from '@cluster/unit-file'
 import {
   fileSetsDirectory,
   findImpliedNeeds,
   findLocalData,
+  hasFleetKey,
   readAtMostOne,
   readRequirements,
 } from '@cluster/unit-file/internal'

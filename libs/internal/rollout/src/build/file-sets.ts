@@ -1,10 +1,18 @@
 /** Collects the files that travel with each unit, and writes their directory on the machines into its text. */
 
 import { isPathWithin } from '@cluster/prelude/internal'
-import { isQuadletFile, type LocalFile } from '@cluster/quadlet'
-import { localPathsOf, renderSeedScript, shippedOwner } from '@cluster/quadlet/internal'
 import { readFleetSettings, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
-import { decodeBytes, filesPlaceholder, findLocalData, parseFleetName } from '@cluster/unit-file/internal'
+import {
+  decodeBytes,
+  filesPlaceholder,
+  findLocalData,
+  isQuadletFile,
+  type LocalFile,
+  localPathsOf,
+  parseFleetName,
+  renderSeedScript,
+  shippedOwner,
+} from '@cluster/unit-file/internal'
 import { type FileEntry, fileSetDirectory, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
 import { findProgramNeeds, findPrograms, type KnownMachine, withArchitecture } from './architecture.ts'

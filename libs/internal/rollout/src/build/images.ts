@@ -1,11 +1,12 @@
 /** Takes the images that a unit runs as `oci:${FLEET_FILES}/DIRECTORY` into its file set. See docs/own-program.md. */
-import { isQuadletFile } from '@cluster/quadlet'
+
 import { readFleetSettings } from '@cluster/unit-file'
 import {
   type ContainerRunCommand,
   filesPlaceholder,
   findContainerRunCommands,
   imageLoadCommand,
+  isQuadletFile,
   readsOciDirectories,
   shippedImageDirectory,
   shippedImageName,

@@ -1,6 +1,6 @@
 /** Hashes the files that are too large for the store. A revision names them, and its client uploads them in parts. */
 import { ok } from '@cluster/prelude'
-import { holdsPrivateKey } from '@cluster/quadlet/internal'
+import { holdsPrivateKey } from '@cluster/unit-file/internal'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
 import type { SourceLine } from './problem.ts'

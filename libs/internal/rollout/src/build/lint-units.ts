@@ -1,15 +1,21 @@
 /** Lints the units of an application, and reports each finding at the line of the user's own file. */
 import { getOrCreate } from '@cluster/prelude/internal'
-import { isQuadletFile, type QuadletFile } from '@cluster/quadlet'
-import { createSourceLineFinder, fileNameOf, findSourceLine, isDropInPath } from '@cluster/quadlet/internal'
 import {
   evaluateUnit,
   type LintFinding,
   lintCatalogue,
   lintUnits,
   parseUnitName,
+  type QuadletFile,
   renderOptions,
 } from '@cluster/unit-file'
+import {
+  createSourceLineFinder,
+  fileNameOf,
+  findSourceLine,
+  isDropInPath,
+  isQuadletFile,
+} from '@cluster/unit-file/internal'
 import { groupOf } from '../steps.ts'
 import type { Draft } from './draft.ts'
 import type { SourceProblem } from './problem.ts'

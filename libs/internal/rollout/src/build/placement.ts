@@ -4,32 +4,32 @@
  */
 
 import { groupBy, SetMultimap } from '@cluster/prelude/internal'
-import { type ClusterUnits, isQuadletFile, type QuadletFile } from '@cluster/quadlet'
-import {
-  asPeer,
-  checkColocation,
-  colocationLines,
-  findStickyUnits,
-  hasFleetKey,
-  isResourceUnit,
-  stickyLines,
-  unitsNamedBy,
-} from '@cluster/quadlet/internal'
 import {
   type MaxUnavailable,
+  type QuadletFile,
   readFleetSettings,
   readOptionsOrEmpty,
   renderOptions,
   triggeredUnitName,
 } from '@cluster/unit-file'
 import {
+  asPeer,
+  type ClusterUnits,
+  checkColocation,
+  colocationLines,
   containerNameAsPort,
   findFixedContainerNames,
   findLocalData,
   findPublishedPorts,
+  findStickyUnits,
+  hasFleetKey,
+  isQuadletFile,
+  isResourceUnit,
   matchGlob,
   parseFleetName,
   readRequirements,
+  stickyLines,
+  unitsNamedBy,
 } from '@cluster/unit-file/internal'
 import { groupOf } from '../steps.ts'
 import { type Draft, isInstantiated, withFirstCommands, withLines } from './draft.ts'

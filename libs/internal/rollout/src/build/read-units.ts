@@ -1,22 +1,25 @@
 /** Finds the unit files of a directory, checks them, and translates them into drafts. */
 import { ok } from '@cluster/prelude'
-import { type ClusterUnits, type QuadletFile, translateQuadletSet } from '@cluster/quadlet'
+import { type QuadletFile, readOptionsOrEmpty, triggeredUnitName } from '@cluster/unit-file'
 import {
+  type ClusterUnits,
   checkRecreation,
+  decodeBytes,
   directoryOf,
   dropInsOf,
   fileNameOf,
+  filesPlaceholder,
   findIgnoredUnitFiles,
   impliedSettingLines,
   isDropInPath,
   isSkippedName,
   isUnitSourcePath,
   kubeVolumeLines,
+  parseFleetName,
   placeOf,
   selectUnitSources,
-} from '@cluster/quadlet/internal'
-import { readOptionsOrEmpty, triggeredUnitName } from '@cluster/unit-file'
-import { decodeBytes, filesPlaceholder, parseFleetName } from '@cluster/unit-file/internal'
+  translateQuadletSet,
+} from '@cluster/unit-file/internal'
 import { groupOf } from '../steps.ts'
 import { readContent } from './blob-collector.ts'
 import { type Draft, withLines } from './draft.ts'

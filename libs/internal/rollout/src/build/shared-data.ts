@@ -1,9 +1,8 @@
 /** Finds the units of an application that mean the same data when they name the same volume, state directory or path. */
 import { groupBy, isPathWithin } from '@cluster/prelude/internal'
-import type { ClusterUnits } from '@cluster/quadlet'
-import { createdResourceName, findStickyUnits } from '@cluster/quadlet/internal'
 import { areKeptApart, dataOverlaps } from '@cluster/scheduler/internal'
-import { findDataKeys, readRequirements } from '@cluster/unit-file/internal'
+import type { ClusterUnits } from '@cluster/unit-file/internal'
+import { createdResourceName, findDataKeys, findStickyUnits, readRequirements } from '@cluster/unit-file/internal'
 import { groupOf } from '../steps.ts'
 import { type Draft, isInstantiated } from './draft.ts'
 

@@ -2,7 +2,7 @@
 
 import { ok, type Result } from '@cluster/prelude'
 import { listDirectories } from '@cluster/prelude/internal'
-import { isSkippedName } from '@cluster/quadlet/internal'
+import { isSkippedName } from '@cluster/unit-file/internal'
 
 /** Why a file cannot be used, and what to do. */
 export type FileRefusal = { readonly why: string; readonly remedy: string }

@@ -1,9 +1,8 @@
 /** Orders the groups of an update between which data or a job changes hands, so that two units never do the same work. */
 import { isPathWithin } from '@cluster/prelude/internal'
-import { createsResource } from '@cluster/quadlet/internal'
 import { dataOverlaps } from '@cluster/scheduler/internal'
 import { triggeredUnitName } from '@cluster/unit-file'
-import { findDataKeys } from '@cluster/unit-file/internal'
+import { createsResource, findDataKeys } from '@cluster/unit-file/internal'
 import { createPredecessorFinder } from '../renames.ts'
 import { groupOf } from '../steps.ts'
 import type { NamedOptions } from './group-order.ts'

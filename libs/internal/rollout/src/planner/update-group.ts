@@ -1,5 +1,5 @@
 /** Brings one group of an application to its goal: creates units, changes texts that need no step, and asks for the steps. */
-import { createsResource } from '@cluster/quadlet/internal'
+import { createsResource } from '@cluster/unit-file/internal'
 import type { StepWait } from '../facts/wait.ts'
 import { groupOf, type Step } from '../steps.ts'
 import type { Candidate } from './admission.ts'

@@ -1,5 +1,5 @@
 /** Maps the lines of a generated unit back to the user's files, which are the only ones that messages may cite. */
-import { checkStandaloneUnit } from '@cluster/unit-file/internal'
+import { checkStandaloneUnit } from '../fleet/check-unit.ts'
 import type { QuadletUnit } from './cluster-units.ts'
 import { fileError, type QuadletProblem } from './problem.ts'
 import { type QuadletLine, readSections, type Section } from './sections.ts'

@@ -1,5 +1,6 @@
 /** Compares new Quadlet services with the units that the cluster already has. */
-import { readOptionsOrEmpty, type UnitOption } from '@cluster/unit-file'
+import { readOptionsOrEmpty } from '../fleet/read-options.ts'
+import type { UnitOption } from '../syntax/unit-option.ts'
 import { createsResource, valuesOfKey } from './folder-unit.ts'
 import type { QuadletProblem } from './problem.ts'
 import type { QuadletService } from './translate.ts'

@@ -1,5 +1,6 @@
 /** Decides which files of a directory define units. */
-import { fleetUnitTypes, hasFleetUnitType, selectDropIns } from '@cluster/unit-file/internal'
+import { fleetUnitTypes, hasFleetUnitType } from '../fleet/fleet-name.ts'
+import { selectDropIns } from '../systemd/select-drop-ins.ts'
 import type { QuadletProblem } from './problem.ts'
 import { dropInsFor, isQuadletFile, type QuadletFile } from './translate.ts'
 

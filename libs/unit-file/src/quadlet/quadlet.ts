@@ -3,7 +3,7 @@
  * docs/rules/quadlet.md §3.
  */
 import { valueOr } from '@cluster/prelude/internal'
-import { splitWords } from '@cluster/unit-file/internal'
+import { splitWords } from '../syntax/words.ts'
 import type { QuadletErrorKind, QuadletProblem, QuadletWarningKind } from './problem.ts'
 import { ensureSection, findSection, type QuadletLine, type Section } from './sections.ts'
 

@@ -1,11 +1,6 @@
 /** The [X-Fleet] settings that follow from the keys of a Quadlet file. */
-import { readFleetSettings, type UnitPort } from '@cluster/unit-file'
-import {
-  containerRunOptionValue,
-  findContainerRunCommands,
-  fleetSettingKeys,
-  portVariable,
-} from '@cluster/unit-file/internal'
+import { fleetSettingKeys, portVariable, readFleetSettings, type UnitPort } from '../fleet/settings.ts'
+import { containerRunOptionValue, findContainerRunCommands } from '../values/container-run.ts'
 import { type FolderUnit, hasFleetKey, isOneshot, valuesOfKey } from './folder-unit.ts'
 
 const publishedValues = ({ options }: FolderUnit): readonly string[] =>

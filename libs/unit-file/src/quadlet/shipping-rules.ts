@@ -1,6 +1,6 @@
 /** Rules for the local files that come along with units. `start FILE` and `apply` both follow them. */
-import type { UnitOption } from '@cluster/unit-file'
-import { containerRunOptionValue, findContainerRunCommands } from '@cluster/unit-file/internal'
+import type { UnitOption } from '../syntax/unit-option.ts'
+import { containerRunOptionValue, findContainerRunCommands } from '../values/container-run.ts'
 import { valuesOfKey } from './folder-unit.ts'
 
 /** A body that ends in `...` within its first line is an example, as in the README of the npm package dotenv. */

@@ -2,9 +2,14 @@
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { beforeEach, expect, it } from 'vitest'
-import { fileWriterWarnings, type LocalFile, renderFileWriterService, renderSeedScript } from '../src/files-unit.ts'
+import { readOptionsOrEmpty } from '../../src/fleet/read-options.ts'
+import {
+  fileWriterWarnings,
+  type LocalFile,
+  renderFileWriterService,
+  renderSeedScript,
+} from '../../src/quadlet/files-unit.ts'
 
 let place = ''
 beforeEach(() => {

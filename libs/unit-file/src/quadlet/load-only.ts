@@ -1,7 +1,8 @@
 /** Decides which units of a directory are only loaded: a file in the directory is not a request to run it. */
 
-import { triggeredUnitName } from '@cluster/unit-file'
-import { parseBoolean, templateOf } from '@cluster/unit-file/internal'
+import { triggeredUnitName } from '../fleet/triggered-unit.ts'
+import { templateOf } from '../names/unit-name.ts'
+import { parseBoolean } from '../values/scalars.ts'
 import { type FolderUnit, isOneshot, isResourceUnit, unitsNamedBy, valuesOfKey } from './folder-unit.ts'
 import { isQuadletFile } from './translate.ts'
 

@@ -3,9 +3,10 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { relaxedEscapeWordSyntax, secretsPlaceholder, wordsUntilError } from '@cluster/unit-file/internal'
 import { beforeEach, expect, it } from 'vitest'
-import { translateQuadlet } from '../src/translate.ts'
+import { secretsPlaceholder } from '../../src/fleet/settings.ts'
+import { translateQuadlet } from '../../src/quadlet/translate.ts'
+import { relaxedEscapeWordSyntax, wordsUntilError } from '../../src/syntax/words.ts'
 
 let root = ''
 beforeEach(() => {

@@ -2,8 +2,8 @@
  * `Secret=` of `[Container]`. A secret that `[X-Fleet]` names too, or that the application has, is the cluster's. It does
  * not become a podman secret, because podman would keep a copy on the disk. Any other one is a podman secret of the machine.
  */
-import { readFleetSettings } from '@cluster/unit-file'
-import { renderSecretLauncher, secretsPlaceholder } from '@cluster/unit-file/internal'
+import { readFleetSettings, secretsPlaceholder } from '../fleet/settings.ts'
+import { renderSecretLauncher } from '../values/secret-launcher.ts'
 import type { FlagMapping } from './flag-mappings.ts'
 import { addError, addSetting, addWarning, argsOf, assignmentsSinceReset, type Quadlet } from './quadlet.ts'
 import { findSection, type QuadletLine } from './sections.ts'

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { translateQuadlet } from '../src/index.ts'
-import { quadletTypesByExtension } from '../src/quadlet-types.ts'
-import { readSections, renderSections, type Section } from '../src/sections.ts'
+import { quadletTypesByExtension } from '../../src/quadlet/quadlet-types.ts'
+import { readSections, renderSections, type Section } from '../../src/quadlet/sections.ts'
+import { translateQuadlet } from '../../src/quadlet/translate.ts'
 
 const extensions = [...quadletTypesByExtension.keys()]
 const keys = [...quadletTypesByExtension.values()].flatMap((type) => [...type.keys])

@@ -2,8 +2,9 @@
  * Resolves references to the Quadlet files of other directories, such as the network of a reverse proxy, against the
  * units that the cluster has made from them. podman's resources exist on one machine, so their users follow them.
  */
-import { readOptionsOrEmpty, type UnitOption } from '@cluster/unit-file'
-import { readRequirements } from '@cluster/unit-file/internal'
+import { readOptionsOrEmpty } from '../fleet/read-options.ts'
+import { readRequirements } from '../fleet/requirements.ts'
+import type { UnitOption } from '../syntax/unit-option.ts'
 import { type ClusterUnits, ownerOfUnit } from './existing-units.ts'
 import { createdResourceName, createsResource, valuesOfKey } from './folder-unit.ts'
 import { fileError, type QuadletProblem } from './problem.ts'

@@ -2,8 +2,10 @@
  * Converts podman's Quadlet files into cluster units. Units that depend on each other are kept on one machine. Local
  * files that they reference are shipped by an extra unit, which writes them on that machine.
  */
-import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
-import { decodeBytes } from '@cluster/unit-file/internal'
+
+import { readOptionsOrEmpty } from '../fleet/read-options.ts'
+import { hashOptions } from '../fleet/unit-hash.ts'
+import { decodeBytes } from '../syntax/byte-text.ts'
 import { asPeer, checkColocation, colocationLines, placementLines, stickyLines } from './colocation.ts'
 import { type ClusterUnits, checkRecreation, ownerOfUnit, unitOptionValue } from './existing-units.ts'
 import { type LocalFile, renderFileWriterService } from './files-unit.ts'

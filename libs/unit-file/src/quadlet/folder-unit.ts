@@ -1,6 +1,7 @@
 /** A unit of a directory after translation, and the facts that are read from its options. */
-import type { UnitOption } from '@cluster/unit-file'
-import { expandFleetSpecifiers } from '@cluster/unit-file/internal'
+
+import { expandFleetSpecifiers } from '../fleet/fleet-specifiers.ts'
+import type { UnitOption } from '../syntax/unit-option.ts'
 import { isQuadletFile } from './translate.ts'
 
 export type FolderUnit = {

@@ -1,6 +1,10 @@
 /** The [X-Fleet] lines that keep units on one machine, and that keep them with their data. */
-import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
-import { findLocalData, fleetSettingKeys, matchGlob, readRequirements } from '@cluster/unit-file/internal'
+
+import { matchGlob } from '../fleet/go-glob.ts'
+import { findLocalData } from '../fleet/local-data.ts'
+import { readRequirements } from '../fleet/requirements.ts'
+import { fleetSettingKeys, readFleetSettings } from '../fleet/settings.ts'
+import type { UnitOption } from '../syntax/unit-option.ts'
 import { createdResourceName, type FolderUnit, unitsNamedBy } from './folder-unit.ts'
 import { fileError, type QuadletProblem } from './problem.ts'
 import type { QuadletFile } from './translate.ts'

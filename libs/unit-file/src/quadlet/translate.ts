@@ -1,7 +1,7 @@
 /** A set of Quadlet files → services. Rules: docs/rules/quadlet.md §1, §2, §6, §8. */
 
 import { assert, getOrCreate, groupBy, nearestWord } from '@cluster/prelude/internal'
-import { parseUnitName } from '@cluster/unit-file'
+import { parseUnitName } from '../names/unit-name.ts'
 import { warnOfNewerKeys, warnOfRootlessLines } from './machine-warnings.ts'
 import { serviceName } from './names.ts'
 import type { QuadletErrorKind, QuadletProblem } from './problem.ts'
