@@ -2,7 +2,7 @@
 
 import type { Io } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
-import type { UnitFileReader } from '@cluster/fleet-ops'
+import type { UnitFileReader } from '@cluster/fleet-ops/internal'
 import type { Clock, Handle, Result } from '@cluster/prelude'
 import type { ProcessJournalQuery } from '@cluster/supervisor'
 import type { HostUnit, JournalEntry } from '@cluster/unit-manager'

@@ -13,8 +13,8 @@ import {
   runUntilStdoutCloses,
 } from '@cluster/cli'
 import { isFleetApiError } from '@cluster/fleet-api'
-import type { QuadletArguments, QuadletCommandKind } from '@cluster/fleet-ops/directories'
-import { quadletSuffix } from '@cluster/fleet-ops/internal/text'
+import type { QuadletArguments, QuadletCommandKind } from '@cluster/fleet-ops/internal'
+import { quadletSuffix } from '@cluster/fleet-ops/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from './context.ts'
 import { unitCompletionArgs } from './flags.ts'

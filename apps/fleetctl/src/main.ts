@@ -3,7 +3,7 @@
 import { setMaxListeners } from 'node:events'
 import { homedir } from 'node:os'
 import { createProcessIo, runCommandLine } from '@cluster/cli'
-import type { UnitFileReader } from '@cluster/fleet-ops'
+import type { UnitFileReader } from '@cluster/fleet-ops/internal'
 import { systemClock } from '@cluster/prelude/system'
 import type { CommandContext } from './context.ts'
 import { fleetctl } from './fleetctl.ts'

@@ -2,7 +2,7 @@
 
 import type { FleetClient } from '@cluster/fleet-api'
 import { defaultStoreEndpoint } from '@cluster/fleet-api/internal'
-import { withMachineLabels } from '@cluster/fleet-ops/internal/text'
+import { withMachineLabels } from '@cluster/fleet-ops/internal'
 import type { ClientTls } from '@cluster/http'
 import type { Handle } from '@cluster/prelude'
 import { mayUseContext } from './choose-context.ts'

@@ -1,7 +1,7 @@
 /** `--watch`: prints a list again whenever its output changes. */
 
 import { exitCodes } from '@cluster/cli'
-import { watchClusterChanges } from '@cluster/fleet-ops'
+import { watchClusterChanges } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from './context.ts'
 
 /**

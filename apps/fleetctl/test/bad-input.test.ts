@@ -1,4 +1,4 @@
-import type { FileReadResult } from '@cluster/fleet-ops'
+import type { FileReadResult } from '@cluster/fleet-ops/internal'
 import { expect, it } from 'vitest'
 import { createWorld, fleetctlIn, readOnlyEmptyWorld, unitsIn } from './world.ts'
 

@@ -1,5 +1,5 @@
 /** What an operator sees of backups, restores and moves with data. transfers.test.ts has the cluster's side. */
-import { createFleetOps } from '@cluster/fleet-ops'
+import { createFleetOps } from '@cluster/fleet-ops/internal'
 import { expect, it } from 'vitest'
 import { type BackupWorld, database, openBackupWorld, serviceText } from './backup-world.ts'
 import { fleetctlWith } from './run-fleetctl.ts'

@@ -1,4 +1,4 @@
-import { parseSince } from '@cluster/fleet-ops/internal/text'
+import { parseSince } from '@cluster/fleet-ops/internal'
 import { expect, it } from 'vitest'
 import { readOnlyRunningWorld, service } from './running-world.ts'
 import { advance, fleetctlIn, loseMachine, second, worldWith } from './world.ts'

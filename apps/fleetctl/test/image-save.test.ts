@@ -15,7 +15,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync, gzipSync } from 'node:zlib'
-import { openDirectory } from '@cluster/fleet-ops/node'
+import { openDirectory } from '@cluster/fleet-ops/internal/node'
 import { assert } from '@cluster/prelude/internal'
 import { blobPathOf, readOciLayout } from '@cluster/rollout/internal'
 import { beforeEach, expect, it } from 'vitest'

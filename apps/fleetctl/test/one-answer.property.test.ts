@@ -1,7 +1,7 @@
 /** fleetctl, the API, the SDK and the console answer what-if and status questions alike, and as the machines then behave. */
 import type { WhatIfResult } from '@cluster/fleet-api'
-import type { HeldMove, PredictedMove, Question } from '@cluster/fleet-ops'
-import { renderQuestions } from '@cluster/fleet-ops/internal/text'
+import type { HeldMove, PredictedMove, Question } from '@cluster/fleet-ops/internal'
+import { renderQuestions } from '@cluster/fleet-ops/internal'
 import { testMachineId } from '@cluster/testing'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'

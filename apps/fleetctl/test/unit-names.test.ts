@@ -1,5 +1,5 @@
 /** Every command that takes a name, with every kind of name, from two working directories. */
-import { createFleetOps, findUnitOrMachine } from '@cluster/fleet-ops'
+import { createFleetOps, findUnitOrMachine } from '@cluster/fleet-ops/internal'
 import { describe, expect, it } from 'vitest'
 import { fleetctl } from '../src/fleetctl.ts'
 import { createWorld, fleetctlIn, readOnlyWorld, unitsIn, type World, worldWith } from './world.ts'

@@ -1,4 +1,4 @@
-import { groupPlacementReasons } from '@cluster/fleet-ops/internal/text'
+import { groupPlacementReasons } from '@cluster/fleet-ops/internal'
 import { describe, expect, it } from 'vitest'
 import { renderPlacementReasons } from '../src/print/machine-reasons.ts'
 import { advance, createWorld, first, fleetctlIn, readOnlyWorld, second, third, type World } from './world.ts'

@@ -2,8 +2,7 @@
 
 import { createMetrics } from '@cluster/daemon'
 import type { FleetClient } from '@cluster/fleet-api'
-import { assessCluster, readClusterFacts } from '@cluster/fleet-ops'
-import { recordHealthMetrics, recordUsageMetrics } from '@cluster/fleet-ops/internal'
+import { assessCluster, readClusterFacts, recordHealthMetrics, recordUsageMetrics } from '@cluster/fleet-ops/internal'
 import { type Clock, describeError } from '@cluster/prelude'
 
 /** Scrapes within this time share one result, so that a client with read access cannot keep fleetd busy. */

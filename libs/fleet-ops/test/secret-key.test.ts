@@ -1,5 +1,5 @@
 import { FleetApiError } from '@cluster/fleet-api'
-import { runOperation, waitForReencryption } from '@cluster/fleet-ops'
+import { runOperation, waitForReencryption } from '@cluster/fleet-ops/internal'
 import { createTestCluster } from '@cluster/testing'
 import { expect, it } from 'vitest'
 

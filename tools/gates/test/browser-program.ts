@@ -2,7 +2,7 @@
 
 import { decideAccess, etcdV2Rules, userToPrincipal } from '@cluster/auth'
 import { createFetchFleetClient } from '@cluster/fleet-api/browser'
-import { predict, toClusterMirror, toFleetSnapshot } from '@cluster/fleet-ops'
+import { predict, toClusterMirror, toFleetSnapshot } from '@cluster/fleet-ops/internal'
 import { createStore } from '@cluster/kv-store/v2'
 import { byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
 import { firstSnapshot, Raft } from '@cluster/raft'

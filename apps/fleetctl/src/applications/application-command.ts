@@ -14,25 +14,24 @@ import {
   type ApplicationEvent,
   type ApplicationGoal,
   type ApplicationOutcome,
-  type BackupOutcome,
-  hasDifferences,
-  type MachinesById,
-  parseName,
-  runFirstBackups,
-  runOperation,
-  watchApplication,
-} from '@cluster/fleet-ops'
-import { readKnownMachinesOrNone, unknownNameError } from '@cluster/fleet-ops/internal'
-import {
   answerLines,
+  type BackupOutcome,
   backupProgressText,
   countReady,
   describeTransfer,
+  hasDifferences,
+  type MachinesById,
   machineLabel,
+  parseName,
+  readKnownMachinesOrNone,
   renderApplicationOutcome,
   renderBackupOutcome,
   renderUpdateFailure,
-} from '@cluster/fleet-ops/internal/text'
+  runFirstBackups,
+  runOperation,
+  unknownNameError,
+  watchApplication,
+} from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters, getOrCreate } from '@cluster/prelude/internal'
 import { isBackupUnit, type SourceProblem } from '@cluster/rollout'
 import type { FleetContext } from '../context.ts'

@@ -2,15 +2,17 @@
 
 import { exitCodes, printJson, renderLines, renderTable } from '@cluster/cli'
 import { describeUnitStatus } from '@cluster/fleet-api/browser'
-import { instancesOf, readApplicationHealth, readKnownMachines } from '@cluster/fleet-ops'
 import {
   countReady,
   describeBackup,
+  instancesOf,
   machineLabel,
   pluralize,
+  readApplicationHealth,
+  readKnownMachines,
   renderApplicationOutcome,
   waitsForItself,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { forTerminal } from '../print/outline.ts'
 import { askAbout } from './application-command.ts'

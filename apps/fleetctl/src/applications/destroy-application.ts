@@ -1,8 +1,6 @@
 /** `fleetctl destroy shop/`: the leader removes the units, dependants first, and then the history. Data and homes stay. */
 import { exitCodes } from '@cluster/cli'
-import { instancesOf, type ResolvedName } from '@cluster/fleet-ops'
-import { unknownNameError } from '@cluster/fleet-ops/internal'
-import { pluralize } from '@cluster/fleet-ops/internal/text'
+import { instancesOf, pluralize, type ResolvedName, unknownNameError } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { printFailure } from '../print/messages.ts'
 import { askAbout, askToChange, followApplication, printResultJson } from './application-command.ts'

@@ -1,7 +1,13 @@
 /** `fleetctl logs --revision N shop/`: all output of the run that has failed a revision. */
 import { exitCodes } from '@cluster/cli'
-import { readFailureOutput, readKnownMachines, requireApplicationName } from '@cluster/fleet-ops'
-import { findLogHost, type JournalFormat, renderUpdateFailure } from '@cluster/fleet-ops/internal/text'
+import {
+  findLogHost,
+  type JournalFormat,
+  readFailureOutput,
+  readKnownMachines,
+  renderUpdateFailure,
+  requireApplicationName,
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { printStderr, refusal } from '../print/messages.ts'
 import { forTerminal } from '../print/outline.ts'

@@ -2,10 +2,16 @@
 
 import { booleanFlag, renderLines, startProgress } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
-import { type ApplicationPreview, type PlanOptions, previewApplication, readRevisionFacts } from '@cluster/fleet-ops'
-import type { LocalApplication } from '@cluster/fleet-ops/directories'
-import { readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
-import { locateLine, quadletSuffix } from '@cluster/fleet-ops/internal/text'
+import type { LocalApplication } from '@cluster/fleet-ops/internal'
+import {
+  type ApplicationPreview,
+  locateLine,
+  type PlanOptions,
+  previewApplication,
+  quadletSuffix,
+  readKnownMachinesOrNone,
+  readRevisionFacts,
+} from '@cluster/fleet-ops/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'

@@ -1,6 +1,6 @@
 /** The flags that say what an application is built from. `apply`, `diff`, `lint` and `convert` share them. */
 import { type FlagValues, repeatedFlag, stringFlag } from '@cluster/cli'
-import type { ReadApplicationOptions } from '@cluster/fleet-ops/directories'
+import type { ReadApplicationOptions } from '@cluster/fleet-ops/internal'
 import { err } from '@cluster/prelude'
 import type { CommandContext } from '../context.ts'
 

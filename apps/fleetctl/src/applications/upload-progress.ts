@@ -1,7 +1,7 @@
 /** The progress of the upload of large files: a bar on a terminal, and a line every few seconds in a log. */
 import { startProgress } from '@cluster/cli'
-import type { UploadProgress } from '@cluster/fleet-ops'
-import { formatBytes } from '@cluster/fleet-ops/internal/text'
+import type { UploadProgress } from '@cluster/fleet-ops/internal'
+import { formatBytes } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { FleetContext } from '../context.ts'
 import { printStderr } from '../print/messages.ts'

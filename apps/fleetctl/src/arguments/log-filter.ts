@@ -1,7 +1,7 @@
 /** The flags that select lines of a log. */
 import { type FlagValues, stringFlag } from '@cluster/cli'
 import type { LogStreamQuery } from '@cluster/fleet-api'
-import { logPriorities, parseLogPriority, parseSince } from '@cluster/fleet-ops/internal/text'
+import { logPriorities, parseLogPriority, parseSince } from '@cluster/fleet-ops/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 
 export const logFilterFlags = {

@@ -16,12 +16,12 @@ import {
 import {
   type AdoptionCandidate,
   adoptUnit,
+  describeUnitFileDrift,
   findUnits,
   parseUnitArguments,
   planAdoption,
   readMachines,
-} from '@cluster/fleet-ops'
-import { describeUnitFileDrift } from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import type { HostUnit } from '@cluster/unit-manager'
 import { defaultUnitsDirectory } from '@cluster/unit-manager/internal'
 import type { FleetContext } from '../context.ts'

@@ -1,8 +1,7 @@
 /** `fleetctl apply`: shows the plan for a directory, asks, commits with one write, and watches. Not in the original. */
 
 import { booleanFlag, confirm, confirmationFlags, exitCodes, type FlagValues, isInterruption } from '@cluster/cli'
-import { commitRevision, hasDifferences, onlyAddsUnits } from '@cluster/fleet-ops'
-import { joinTruncated, pruneRefusal } from '@cluster/fleet-ops/internal/text'
+import { commitRevision, hasDifferences, joinTruncated, onlyAddsUnits, pruneRefusal } from '@cluster/fleet-ops/internal'
 import {
   askToChange,
   followApplication,

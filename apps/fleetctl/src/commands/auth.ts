@@ -14,8 +14,14 @@ import {
 } from '@cluster/cli'
 import type { FleetAccessRules } from '@cluster/fleet-api'
 import { renderLoginToken } from '@cluster/fleet-api/remote'
-import { checkAccess } from '@cluster/fleet-ops'
-import { accessVerbs, formatUtcMinute, pluralize, rolesOffText, shellQuoted } from '@cluster/fleet-ops/internal/text'
+import {
+  accessVerbs,
+  checkAccess,
+  formatUtcMinute,
+  pluralize,
+  rolesOffText,
+  shellQuoted,
+} from '@cluster/fleet-ops/internal'
 import { escapeInvisibleChars } from '@cluster/prelude/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { outputFlags, tableFlags } from '../flags.ts'

@@ -2,8 +2,7 @@
 
 import { confirm, confirmationFlags, exitCodes, printJson, wrapText } from '@cluster/cli'
 import type { RescheduleBrakeStatus } from '@cluster/fleet-api'
-import { readKnownMachines } from '@cluster/fleet-ops'
-import { machineLabel, pluralize, withMachineLabels } from '@cluster/fleet-ops/internal/text'
+import { machineLabel, pluralize, readKnownMachines, withMachineLabels } from '@cluster/fleet-ops/internal'
 import { outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printUsage } from '../print/messages.ts'

@@ -1,9 +1,7 @@
 /** `fleetctl cat`: prints the stored text of a unit or a template, or of each unit of a pattern or an application. */
 
 import { exitCodes, printJson } from '@cluster/cli'
-import { parseName, resolveName } from '@cluster/fleet-ops'
-import { suggestNames } from '@cluster/fleet-ops/internal'
-import { unknownNameText } from '@cluster/fleet-ops/internal/text'
+import { parseName, resolveName, suggestNames, unknownNameText } from '@cluster/fleet-ops/internal'
 import { renderOptions } from '@cluster/unit-file'
 import { outputFlags, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

@@ -1,8 +1,7 @@
 /** `fleetctl cluster`: makes, joins, restores and repairs a cluster, and renews its certificates. Not in the original. */
 
 import { booleanFlag, type CommandGroup, confirm, confirmationFlags, exitCodes, stringFlag } from '@cluster/cli'
-import { readCertifiedMachines, renewCertificates, rotateAuthority } from '@cluster/fleet-ops'
-import { machineLabel } from '@cluster/fleet-ops/internal/text'
+import { machineLabel, readCertifiedMachines, renewCertificates, rotateAuthority } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
 import { timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'

@@ -2,7 +2,7 @@
 import { booleanFlag, defineCommand, exitCodes, type Invocation, integerFlag } from '@cluster/cli'
 import { isTransientError } from '@cluster/fleet-api'
 import { type ConsoleServer, openConsoleServer } from '@cluster/fleet-api/remote'
-import { findUnitOrMachine } from '@cluster/fleet-ops'
+import { findUnitOrMachine } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'

@@ -1,6 +1,6 @@
 /** `fleetctl convert`: writes the Quadlet files of a Compose project, without contacting fleetd. Not in the original. */
 import { defineCommand, exitCodes, type Invocation, renderLines } from '@cluster/cli'
-import { writeTree } from '@cluster/fleet-ops/node'
+import { writeTree } from '@cluster/fleet-ops/internal/node'
 import { readSource, sourceFlags } from '../applications/source-flags.ts'
 import type { CommandContext } from '../context.ts'
 import { printErrorLines, printFailure, printSourceProblems, printStderr, printUsage } from '../print/messages.ts'

@@ -11,30 +11,28 @@ import {
 } from '@cluster/cli'
 import type { FleetBackup } from '@cluster/fleet-api'
 import {
+  backupProgressText,
   type DataEntry,
+  describeCopy,
+  describeTransfer,
   findActiveTransfer,
   findBackupFailure,
   findFailedRestore,
-  listData,
-  readKnownMachines,
-  readMirror,
-  requireBackup,
-  requireNames,
-  runBackup,
-  runOperation,
-} from '@cluster/fleet-ops'
-import {
-  backupProgressText,
-  describeCopy,
-  describeTransfer,
   formatAge,
   formatBytes,
   formatUtcMinute,
   joinTruncated,
+  listData,
   machineLabel,
+  readKnownMachines,
+  readMirror,
   renderBackupOutcome,
+  requireBackup,
+  requireNames,
+  runBackup,
+  runOperation,
   shortSnapshotId,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { tableFlags, textOrJsonFlag, timeoutFlag, timeoutMsOf, unitCompletionArgs } from '../flags.ts'

@@ -8,11 +8,11 @@ import {
   findUnitStates,
   isActiveOrChanging,
   type RemovalWaitOptions,
+  renderFailureReasons,
   resolveNames,
   toUnitSelection,
   waitForRemoval,
-} from '@cluster/fleet-ops'
-import { renderFailureReasons } from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { blockFlags, haveBackupPasswordFlag, noBlockFlag, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'

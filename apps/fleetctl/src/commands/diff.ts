@@ -1,7 +1,7 @@
 /** `fleetctl diff`: the plan of `apply` alone, with the exit codes of diff(1). Not in the original. */
 
 import { printJson } from '@cluster/cli'
-import { hasDifferences } from '@cluster/fleet-ops'
+import { hasDifferences } from '@cluster/fleet-ops/internal'
 import { planDirectory, printRefusals, pullFlag, renderDirectoryPlan } from '../applications/plan-directory.ts'
 import { sourceFlags } from '../applications/source-flags.ts'
 import { textOrJsonFlag } from '../flags.ts'

@@ -13,6 +13,7 @@ import {
 } from '@cluster/cli'
 import type { FleetBackup } from '@cluster/fleet-api'
 import {
+  answerLines,
   type ClusterMirror,
   type DrainResult,
   drain as drainAndWait,
@@ -21,24 +22,21 @@ import {
   findMachines,
   findUnitsWithData,
   findUpMachine,
-  type Prediction,
-  predict,
-  readMirror,
-  runOperation,
-  type TransferOutcome,
-  withMovableData,
-} from '@cluster/fleet-ops'
-import {
-  answerLines,
   joinTruncated,
   leaveDataCommand,
   machineArgument,
   machineLabel,
+  type Prediction,
   pluralize,
+  predict,
+  readMirror,
   renderFailureReasons,
+  runOperation,
   shellQuoted,
+  type TransferOutcome,
   withDataCommand,
-} from '@cluster/fleet-ops/internal/text'
+  withMovableData,
+} from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag, timeoutFlag, timeoutMsOf } from '../flags.ts'

@@ -1,8 +1,7 @@
 /** `fleetctl engine`: shows which machine's engine is the leader. Not in the original. */
 
 import { exitCodes, outputFlag, printJson } from '@cluster/cli'
-import { readKnownMachines } from '@cluster/fleet-ops'
-import { describeEnginePause, describeRemedy, machineLabel } from '@cluster/fleet-ops/internal/text'
+import { describeEnginePause, describeRemedy, machineLabel, readKnownMachines } from '@cluster/fleet-ops/internal'
 import { fullIdsFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printStderr } from '../print/messages.ts'

@@ -6,12 +6,15 @@ import {
   findMachine,
   followEvents,
   type MachinesById,
+  machineLabel,
+  parseSince,
   type ResolvedName,
   readKnownMachines,
   resolveName,
-} from '@cluster/fleet-ops'
-import { suggestNames } from '@cluster/fleet-ops/internal'
-import { machineLabel, parseSince, unknownNameText, withMachineLabels } from '@cluster/fleet-ops/internal/text'
+  suggestNames,
+  unknownNameText,
+  withMachineLabels,
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

@@ -1,9 +1,13 @@
 /** `fleetctl history`: the revisions of an application, or the changes of one. Not in the original. */
 import { exitCodes, printJson, renderLines } from '@cluster/cli'
 import type { ApplicationHistoryEntry } from '@cluster/fleet-api'
-import { requireApplicationName } from '@cluster/fleet-ops'
-import { readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
-import { formatUtcMinute, joinTruncated, renderRevisionFailure } from '@cluster/fleet-ops/internal/text'
+import {
+  formatUtcMinute,
+  joinTruncated,
+  readKnownMachinesOrNone,
+  renderRevisionFailure,
+  requireApplicationName,
+} from '@cluster/fleet-ops/internal'
 import { applicationCompletionArgs, askAbout } from '../applications/application-command.ts'
 import { renderSourceChanges } from '../applications/source-diff.ts'
 import { tableFlags } from '../flags.ts'

@@ -1,8 +1,8 @@
 /** `fleetctl image`: puts a local container image into the directory of an application. Not in the original. */
 
 import { type CommandGroup, choiceFlag, defineCommand, exitCodes, printJson } from '@cluster/cli'
-import { formatBytes, pluralize } from '@cluster/fleet-ops/internal/text'
-import { saveImage } from '@cluster/fleet-ops/node'
+import { formatBytes, pluralize } from '@cluster/fleet-ops/internal'
+import { saveImage } from '@cluster/fleet-ops/internal/node'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext } from '../context.ts'
 import { textOrJsonFlag } from '../flags.ts'

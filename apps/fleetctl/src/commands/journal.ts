@@ -4,16 +4,18 @@ import { type FleetUnit, isFleetApiError } from '@cluster/fleet-api'
 import {
   findMachinesWithUnit,
   findUpMachine,
+  hasSeveralUnits,
   isMachineUp,
+  journalFormats,
   type LogLocation,
   type MachinesById,
+  machineLabel,
   parseName,
   readKnownMachines,
   requireNames,
   resolveName,
   toLogSubject,
-} from '@cluster/fleet-ops'
-import { hasSeveralUnits, journalFormats, machineLabel } from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { err, ok } from '@cluster/prelude'
 import { type LogFilter, logFilterFlags, parseLogFilter } from '../arguments/log-filter.ts'
 import type { FleetContext } from '../context.ts'

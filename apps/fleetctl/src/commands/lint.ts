@@ -9,7 +9,7 @@ import {
   printJson,
   stringFlag,
 } from '@cluster/cli'
-import { findComposeFile, fixSources, isComposePath, lintSources, toLintFinding } from '@cluster/fleet-ops/directories'
+import { findComposeFile, fixSources, isComposePath, lintSources, toLintFinding } from '@cluster/fleet-ops/internal'
 import {
   createFileReader,
   createLintContext,
@@ -17,7 +17,7 @@ import {
   findLintFiles,
   unitFileBytesMax,
   writeLintFile,
-} from '@cluster/fleet-ops/node'
+} from '@cluster/fleet-ops/internal/node'
 import {
   type fixUnits,
   type LintFile,

@@ -1,6 +1,6 @@
 /** `fleetctl list-apps`: lists the applications. Not in the original. */
 import { booleanFlag, exitCodes, renderLines } from '@cluster/cli'
-import { countReady, formatUtcMinute } from '@cluster/fleet-ops/internal/text'
+import { countReady, formatUtcMinute } from '@cluster/fleet-ops/internal'
 import { tableFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printHint, printList, printUsage } from '../print/messages.ts'

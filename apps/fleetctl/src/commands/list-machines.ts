@@ -1,8 +1,14 @@
 /** `fleetctl list-machines`: lists the machines, also those that are down. */
 
 import { booleanFlag, exitCodes, listFlag, renderLines, stringFlag } from '@cluster/cli'
-import { type InventoryMachine, isMachineUp, machinesById, readInventory } from '@cluster/fleet-ops'
-import { filterMachines, shortMachineId } from '@cluster/fleet-ops/internal/text'
+import {
+  filterMachines,
+  type InventoryMachine,
+  isMachineUp,
+  machinesById,
+  readInventory,
+  shortMachineId,
+} from '@cluster/fleet-ops/internal'
 import { architectureKey } from '@cluster/scheduler/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { fullIdsFlag, machineCompletionArgs, tableFlags, watchFlag } from '../flags.ts'

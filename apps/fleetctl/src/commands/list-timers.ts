@@ -1,7 +1,12 @@
 /** `fleetctl list-timers`: when the timers of the cluster last ran and will run next. Not in the original. */
 
-import { listTimers, type MachinesById, readKnownMachines, type TimerStatus } from '@cluster/fleet-ops'
-import { machineLabel } from '@cluster/fleet-ops/internal/text'
+import {
+  listTimers,
+  type MachinesById,
+  machineLabel,
+  readKnownMachines,
+  type TimerStatus,
+} from '@cluster/fleet-ops/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import { printList } from '../print/messages.ts'
 import { timerCells } from '../print/timers.ts'

@@ -1,8 +1,7 @@
 /** `fleetctl list-unit-files`: lists all stored units, with their target state and machine. */
 
 import type { FleetUnit } from '@cluster/fleet-api'
-import { isGlobalUnit, type MachinesById, readKnownMachines } from '@cluster/fleet-ops'
-import { machineLabel } from '@cluster/fleet-ops/internal/text'
+import { isGlobalUnit, type MachinesById, machineLabel, readKnownMachines } from '@cluster/fleet-ops/internal'
 import { targetStates } from '@cluster/scheduler/internal'
 import { hashOptions } from '@cluster/unit-file'
 import { shortHash } from '@cluster/unit-file/internal'

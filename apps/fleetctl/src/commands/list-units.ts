@@ -2,8 +2,14 @@
 
 import { renderLines } from '@cluster/cli'
 import { type FleetUnitState, type UnitStatus, unitStatusOf } from '@cluster/fleet-api/browser'
-import { type MachinesById, readKnownMachines, readUnitStatuses } from '@cluster/fleet-ops'
-import { machineLabel, renderFailureReasons, systemdStates } from '@cluster/fleet-ops/internal/text'
+import {
+  type MachinesById,
+  machineLabel,
+  readKnownMachines,
+  readUnitStatuses,
+  renderFailureReasons,
+  systemdStates,
+} from '@cluster/fleet-ops/internal'
 import { shortHash } from '@cluster/unit-file/internal'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'

@@ -9,7 +9,7 @@ import {
   logOut,
   parseLoginToken,
 } from '@cluster/fleet-api/remote'
-import { pluralize } from '@cluster/fleet-ops/internal/text'
+import { pluralize } from '@cluster/fleet-ops/internal'
 import { contextsPath, localContextName } from '../choose-context.ts'
 import type { CommandContext } from '../context.ts'
 import { type NamedContext, updateContexts } from '../files/contexts-file.ts'

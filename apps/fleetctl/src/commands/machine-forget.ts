@@ -1,8 +1,7 @@
 /** `fleetctl machine forget`: removes a lost machine from a cluster without certificates. Not in the original. */
 
 import { confirm, confirmationFlags, exitCodes } from '@cluster/cli'
-import { findMachine, readKnownMachines } from '@cluster/fleet-ops'
-import { machineLabel } from '@cluster/fleet-ops/internal/text'
+import { findMachine, machineLabel, readKnownMachines } from '@cluster/fleet-ops/internal'
 import { defineFleetSubcommand } from '../fleet-command.ts'
 import { printStderr, printUsage, unwrapOrThrow } from '../print/messages.ts'
 import { describeHomesOn } from '../shared/homes.ts'

@@ -1,8 +1,14 @@
 /** `fleetctl machine label`: changes a machine's labels, after it has shown what that does to units. Not in the original. */
 
 import { confirm, confirmationFlags, exitCodes, outputFlag, printJson, renderLines } from '@cluster/cli'
-import { findMachine, labelScenario, predict, readMirror } from '@cluster/fleet-ops'
-import { machineLabel, parseLabelChanges } from '@cluster/fleet-ops/internal/text'
+import {
+  findMachine,
+  labelScenario,
+  machineLabel,
+  parseLabelChanges,
+  predict,
+  readMirror,
+} from '@cluster/fleet-ops/internal'
 import { machineCompletionArgs } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
 import { printDone, printUsage, unwrapOrThrow } from '../print/messages.ts'

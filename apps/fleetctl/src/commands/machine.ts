@@ -4,12 +4,13 @@ import { type CommandGroup, confirm, confirmationFlags, exitCodes, type Preview,
 import {
   type CertifiedMachines,
   findCertifiedMachines,
+  formatUtcMinute,
   isMachineUp,
+  machineLabel,
   readCertifiedMachines,
   revokeMachines,
   runOperation,
-} from '@cluster/fleet-ops'
-import { formatUtcMinute, machineLabel } from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { machineCompletionArgs, tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'

@@ -10,27 +10,25 @@ import {
   printJson,
 } from '@cluster/cli'
 import {
+  adviseOnRefusedMove,
   type ClusterMirror,
+  conflictAnswer,
+  describePrediction,
   findUnitsLeavingData,
   type MoveResult,
+  machineArgument,
+  machineLabel,
   moveUnit,
   planQuestions,
   predict,
   readMirror,
+  renderFailureReasons,
   requireOneUnit,
   runOperation,
-} from '@cluster/fleet-ops'
-import { unknownNameError } from '@cluster/fleet-ops/internal'
-import {
-  adviseOnRefusedMove,
-  conflictAnswer,
-  describePrediction,
-  machineArgument,
-  machineLabel,
-  renderFailureReasons,
   shellQuoted,
+  unknownNameError,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

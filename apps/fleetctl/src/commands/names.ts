@@ -1,9 +1,14 @@
 /** `fleetctl names`: lists the DNS names of the cluster, and sets a machine up to resolve them. Not in the original. */
 import { booleanFlag, type CommandGroup, exitCodes } from '@cluster/cli'
 import type { ClusterName } from '@cluster/fleet-api'
-import { compileName, type ResolvedName, readKnownMachines, resolveNames } from '@cluster/fleet-ops'
-import { unknownNameError } from '@cluster/fleet-ops/internal'
-import { machineLabel } from '@cluster/fleet-ops/internal/text'
+import {
+  compileName,
+  machineLabel,
+  type ResolvedName,
+  readKnownMachines,
+  resolveNames,
+  unknownNameError,
+} from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
 import { tableFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

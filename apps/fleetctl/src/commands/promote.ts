@@ -1,8 +1,7 @@
 /** `fleetctl promote`: ends the pause of a canary, and watches the rest of the update. Not in the original. */
 
 import { confirm, confirmationFlags } from '@cluster/cli'
-import { instancesOf, requireApplicationName } from '@cluster/fleet-ops'
-import { joinTruncated } from '@cluster/fleet-ops/internal/text'
+import { instancesOf, joinTruncated, requireApplicationName } from '@cluster/fleet-ops/internal'
 import {
   applicationCompletionArgs,
   askToChange,

@@ -12,22 +12,20 @@ import {
 } from '@cluster/cli'
 import type { FleetRebalancePlan } from '@cluster/fleet-api'
 import {
+  conflictReason,
   defaultRebalanceMoves,
   followRebalance,
   type MachinesById,
+  machineLabel,
+  pluralize,
   proposeRebalance,
   type RebalanceMoveOutcome,
   readKnownMachines,
-  runOperation,
-} from '@cluster/fleet-ops'
-import {
-  conflictReason,
-  machineLabel,
-  pluralize,
   renderFailureReasons,
+  runOperation,
   shellQuoted,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { watchFlags } from '../applications/application-command.ts'
 import type { FleetContext } from '../context.ts'

@@ -12,11 +12,18 @@ import {
 import type { FleetReboot, FleetRefusal } from '@cluster/fleet-api'
 import {
   cancelReboots,
+  conflictAnswer,
+  describeReboots,
+  describeRemedy,
   findMachine,
   findUpMachine,
+  formatUtcMinute,
   isMachineUp,
+  joinTruncated,
   type MachineDetails,
   type MachinesById,
+  machineArgument,
+  machineLabel,
   predictReboots,
   type RebootEvent,
   readKnownMachines,
@@ -24,18 +31,9 @@ import {
   requestReboots,
   runOperation,
   waitForReboots,
-} from '@cluster/fleet-ops'
-import {
-  conflictAnswer,
-  describeReboots,
-  describeRemedy,
-  formatUtcMinute,
-  joinTruncated,
-  machineArgument,
-  machineLabel,
   withMachineArguments,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { machineCompletionArgs, noBlockFlag, tableFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

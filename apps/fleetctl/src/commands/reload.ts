@@ -1,7 +1,7 @@
 /** `fleetctl reload`: runs the `ExecReload=` of units. Not in the original. */
 
 import { exitCodes, type Invocation, outputFlag } from '@cluster/cli'
-import { reloadUnits, resolveNames, selectUnitsToReload } from '@cluster/fleet-ops'
+import { reloadUnits, resolveNames, selectUnitsToReload } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { blockFlags, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'

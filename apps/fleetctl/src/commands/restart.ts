@@ -2,6 +2,7 @@
 
 import { booleanFlag, confirmationFlags, exitCodes, type Invocation, outputFlag } from '@cluster/cli'
 import {
+  chooseUnitSource,
   findOwners,
   isRestartable,
   localFileDiffers,
@@ -11,8 +12,7 @@ import {
   resolveNames,
   restartUnits,
   selectUnitsToRun,
-} from '@cluster/fleet-ops'
-import { chooseUnitSource } from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { blockFlags, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'

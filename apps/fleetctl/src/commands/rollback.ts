@@ -1,7 +1,6 @@
 /** `fleetctl rollback`: makes a new revision from an earlier one, and watches the update. Not in the original. */
 import { confirm, confirmationFlags, integerFlag, repeatedFlag } from '@cluster/cli'
-import { parseName, requireApplicationName } from '@cluster/fleet-ops'
-import { readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
+import { parseName, readKnownMachinesOrNone, requireApplicationName } from '@cluster/fleet-ops/internal'
 import {
   applicationCompletionArgs,
   askToChange,

@@ -1,9 +1,14 @@
 /** `fleetctl scale`: sets the number of instances of an application's template. Not in the original. */
 
 import { booleanFlag, confirm, confirmationFlags } from '@cluster/cli'
-import { resolveName } from '@cluster/fleet-ops'
-import { readKnownMachinesOrNone, unknownNameError } from '@cluster/fleet-ops/internal'
-import { isTemplate, pluralize, requireOne } from '@cluster/fleet-ops/internal/text'
+import {
+  isTemplate,
+  pluralize,
+  readKnownMachinesOrNone,
+  requireOne,
+  resolveName,
+  unknownNameError,
+} from '@cluster/fleet-ops/internal'
 import { nearestWord } from '@cluster/prelude/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import {

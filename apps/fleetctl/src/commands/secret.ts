@@ -13,9 +13,17 @@ import {
 } from '@cluster/cli'
 import type { FleetSecrets } from '@cluster/fleet-api'
 import { secretBytesMax } from '@cluster/fleet-api/internal'
-import { requireApplicationName, requireNames, runOperation, waitForReencryption } from '@cluster/fleet-ops'
-import { readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
-import { formatUtcMinute, joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal/text'
+import {
+  formatUtcMinute,
+  joinTruncated,
+  machineLabel,
+  pluralize,
+  readKnownMachinesOrNone,
+  requireApplicationName,
+  requireNames,
+  runOperation,
+  waitForReencryption,
+} from '@cluster/fleet-ops/internal'
 import { describeError } from '@cluster/prelude'
 import { isLoginSecret, loginSecretOf, registryOfImage } from '@cluster/unit-file'
 import {

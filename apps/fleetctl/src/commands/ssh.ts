@@ -1,8 +1,7 @@
 /** `fleetctl ssh`: a shell or a command on a machine, or on a unit's machine. Source: docs/rules/fleet.md §10.4. */
 
 import { booleanFlag, exitCodes, type Invocation, stringFlag } from '@cluster/cli'
-import { machinesById, resolveSshTarget } from '@cluster/fleet-ops'
-import { machineLabel } from '@cluster/fleet-ops/internal/text'
+import { machineLabel, machinesById, resolveSshTarget } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { machineCompletionArgs, sshPortFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

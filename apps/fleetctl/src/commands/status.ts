@@ -5,9 +5,15 @@
 
 import { exitCodes, type Invocation, printJson, renderLines } from '@cluster/cli'
 import { type FleetUnit, isUnitRunning } from '@cluster/fleet-api'
-import { findMachinesWithUnit, readKnownMachines, readUnitStatuses, resolveNames } from '@cluster/fleet-ops'
-import { unknownNameError } from '@cluster/fleet-ops/internal'
-import { machineLabel, withMachineLabels } from '@cluster/fleet-ops/internal/text'
+import {
+  findMachinesWithUnit,
+  machineLabel,
+  readKnownMachines,
+  readUnitStatuses,
+  resolveNames,
+  unknownNameError,
+  withMachineLabels,
+} from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import type { FleetContext } from '../context.ts'
 import { sshPortFlag, textOrJsonFlag, unitCompletionArgs } from '../flags.ts'

@@ -23,20 +23,18 @@ import {
   isFleetApiError,
 } from '@cluster/fleet-api'
 import {
-  findStoreMembers,
-  type MachinesById,
-  pollStoreMembership,
-  removeStoreMember,
-  runOperation,
-} from '@cluster/fleet-ops'
-import { readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
-import {
   describeFaultTolerance,
   describeRemedy,
   describeStoreMember,
+  findStoreMembers,
+  type MachinesById,
+  pollStoreMembership,
+  readKnownMachinesOrNone,
+  removeStoreMember,
+  runOperation,
   storeMemberAddress,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { machineCompletionArgs, outputFlags, timeoutFlag, timeoutMsOf } from '../flags.ts'

@@ -9,8 +9,7 @@ import {
   integerFlag,
   stringFlag,
 } from '@cluster/cli'
-import { readCertifiedMachines } from '@cluster/fleet-ops'
-import { formatUtcMinute, machineLabel } from '@cluster/fleet-ops/internal/text'
+import { formatUtcMinute, machineLabel, readCertifiedMachines } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
 import { tableFlags } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'

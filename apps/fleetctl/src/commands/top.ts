@@ -1,7 +1,6 @@
 /** `fleetctl top`: what units and machines use, beside what they have reserved. Not in the original. */
 import { booleanFlag, exitCodes, type Table } from '@cluster/cli'
-import { listUnitUsage, requireNames, type UsageRates, withCpuRates } from '@cluster/fleet-ops'
-import { byMemoryInUse } from '@cluster/fleet-ops/internal/text'
+import { byMemoryInUse, listUnitUsage, requireNames, type UsageRates, withCpuRates } from '@cluster/fleet-ops/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { tableFlags, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

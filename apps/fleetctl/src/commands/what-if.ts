@@ -19,27 +19,25 @@ import {
   findUpMachine,
   type LossSearch,
   listPlannedUnits,
+  machineLabel,
   type PredictedLoss,
   type Prediction,
   parseName,
   parseUnitArguments,
   planWhatIf,
+  pluralize,
   predict,
   readMirror,
   readUnitFiles,
+  renderWhatIfQuestion,
   resolveQuestionNames,
+  runCooperatively,
   searchLosses,
+  submissionNoticeText,
   type WhatIfPlan,
   type WhatIfQuestion,
-} from '@cluster/fleet-ops'
-import { runCooperatively } from '@cluster/fleet-ops/internal'
-import {
-  machineLabel,
-  pluralize,
-  renderWhatIfQuestion,
-  submissionNoticeText,
   whatIfErrorLines,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { nearestWords } from '@cluster/prelude/internal'
 import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import { readDirectory } from '../applications/plan-directory.ts'

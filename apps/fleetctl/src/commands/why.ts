@@ -5,21 +5,19 @@
 
 import { booleanFlag, exitCodes, outputFlag, printJson, stringFlag } from '@cluster/cli'
 import {
+  expandPlacementReasons,
   explainUnit,
   type FleetSnapshot,
   findUpMachine,
+  formatFileLine,
+  machineIdAndAddress,
   type PlacementDiagnosis,
   parseName,
   requireOneUnit,
-  type UnitExplanation,
-} from '@cluster/fleet-ops'
-import { unknownNameError } from '@cluster/fleet-ops/internal'
-import {
-  expandPlacementReasons,
-  formatFileLine,
-  machineIdAndAddress,
   submissionErrorLines,
-} from '@cluster/fleet-ops/internal/text'
+  type UnitExplanation,
+  unknownNameError,
+} from '@cluster/fleet-ops/internal'
 import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, unitCompletionArgs } from '../flags.ts'

@@ -1,8 +1,7 @@
 /** `journal --follow`: follows the logs of units, and switches machines when a unit is rescheduled. */
 
 import { exitCodes, isInterruption } from '@cluster/cli'
-import { type LogLocation, locateLogs, type MachinesById } from '@cluster/fleet-ops'
-import { machineLabel } from '@cluster/fleet-ops/internal/text'
+import { type LogLocation, locateLogs, type MachinesById, machineLabel } from '@cluster/fleet-ops/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 import { printStderr } from '../print/messages.ts'

@@ -10,7 +10,7 @@ import { parseFleetConf } from '@cluster/machine-setup/fleet-conf'
 import { tryOrUndefined } from '@cluster/prelude/internal'
 import type { RunProgram } from '../context.ts'
 
-export { createFileReader } from '@cluster/fleet-ops/node'
+export { createFileReader } from '@cluster/fleet-ops/internal/node'
 
 export const runProgram: RunProgram = async ([program, ...args], signal) => {
   const { spawn } = await import('node:child_process')

@@ -1,8 +1,7 @@
 /** Prints the logs that fleetd has merged. */
 import { exitCodes } from '@cluster/cli'
 import type { LogStreamQuery } from '@cluster/fleet-api'
-import { readKnownMachines } from '@cluster/fleet-ops'
-import { findLogHost, type JournalFormat, machineLabel } from '@cluster/fleet-ops/internal/text'
+import { findLogHost, type JournalFormat, machineLabel, readKnownMachines } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { printStderr } from '../print/messages.ts'
 

@@ -1,15 +1,15 @@
 /** Prints a unit's status without systemctl, for remote machines and for those that run units as plain processes. */
 
 import { type FleetUnit, type FleetUnitState, isUnitRunning, unitStatusOf } from '@cluster/fleet-api/browser'
-import { machinesById } from '@cluster/fleet-ops'
 import {
   findLogHost,
   formatJournalShort,
   machineLabel,
+  machinesById,
   renderFailureDetails,
   storedUnitSource,
   type UnitLogLine,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { hasPortsOrCheck, renderPorts, renderReady, renderUptime } from '../print/readiness.ts'
 import { readTimerRows } from '../print/timers.ts'

@@ -5,8 +5,14 @@
 
 import { exitCodes } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
-import { isMachineUp, machinesById, readKnownMachines } from '@cluster/fleet-ops'
-import { machineIdAndAddress, machineLabel, shellQuoted } from '@cluster/fleet-ops/internal/text'
+import {
+  isMachineUp,
+  machineIdAndAddress,
+  machineLabel,
+  machinesById,
+  readKnownMachines,
+  shellQuoted,
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { printErrorLines } from '../print/messages.ts'
 import { knownHostsFile, sshCommandLine } from './ssh.ts'

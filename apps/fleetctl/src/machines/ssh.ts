@@ -1,5 +1,5 @@
 /** Builds ssh command lines for remote commands, shells and `--tunnel`. Source: docs/rules/fleet.md §10.4. */
-import { shellQuoted } from '@cluster/fleet-ops/internal/text'
+import { shellQuoted } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
 
 type SshOptions = {

@@ -5,8 +5,8 @@
 
 import { exitCodes } from '@cluster/cli'
 import { type FleetLogLine, type FleetLogQuery, isFleetApiError } from '@cluster/fleet-api'
-import type { LogLocation } from '@cluster/fleet-ops'
-import { findLogHost, journalFormats } from '@cluster/fleet-ops/internal/text'
+import type { LogLocation } from '@cluster/fleet-ops/internal'
+import { findLogHost, journalFormats } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { printErrorLines, printStderr } from '../print/messages.ts'
 import { findSupervisorDir } from './published-status.ts'

@@ -5,23 +5,21 @@ import { isQuorumUnknown } from '@cluster/fleet-api'
 import { type FleetStoreMembership, type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
 import {
   type ClusterStatus,
-  type MachinesById,
-  machinesById,
-  problemKinds,
-  type Remedy,
-  readClusterStatus,
-} from '@cluster/fleet-ops'
-import {
   describeRemedy,
   explainedUnitsMax,
   formatUtcMinute,
   joinTruncated,
+  type MachinesById,
   machineLabel,
+  machinesById,
   pluralize,
+  problemKinds,
+  type Remedy,
+  readClusterStatus,
   remedySteps,
   withMachineArguments,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 
 const shownPerKindMax = explainedUnitsMax

@@ -1,6 +1,6 @@
 /** Says who cordoned machines, and when. */
-import type { MachinesById } from '@cluster/fleet-ops'
-import { machineLabel, pluralize } from '@cluster/fleet-ops/internal/text'
+import type { MachinesById } from '@cluster/fleet-ops/internal'
+import { machineLabel, pluralize } from '@cluster/fleet-ops/internal'
 
 const notesMax = 5
 

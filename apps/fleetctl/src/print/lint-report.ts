@@ -1,7 +1,7 @@
 /** Formats lint findings as compiler-style text and as JSON. */
 
 import type { TerminalColors } from '@cluster/cli'
-import { pluralize } from '@cluster/fleet-ops/internal/text'
+import { pluralize } from '@cluster/fleet-ops/internal'
 import { type LintFile, type LintFinding, type OmittedFindings, parseUnitFile } from '@cluster/unit-file'
 import { describeOmittedFindings } from '@cluster/unit-file/internal'
 

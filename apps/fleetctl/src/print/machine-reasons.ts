@@ -1,8 +1,8 @@
 /** Formats for a terminal why machines can or cannot run a unit. Machines with the same reason are grouped. */
 
 import { wrapText } from '@cluster/cli'
-import type { MachinePlacementReason, PlacementReasonGroup } from '@cluster/fleet-ops'
-import { formatFileLine, pluralize } from '@cluster/fleet-ops/internal/text'
+import type { MachinePlacementReason, PlacementReasonGroup } from '@cluster/fleet-ops/internal'
+import { formatFileLine, pluralize } from '@cluster/fleet-ops/internal'
 
 type ReasonStyle = {
   /** Returns the label of a machine. */

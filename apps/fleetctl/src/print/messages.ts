@@ -2,7 +2,7 @@
 
 import { exitCodes, isInterruption, type OutputFormat, printTable, renderLines, type Table } from '@cluster/cli'
 import { type FleetRefusal, isFleetApiError } from '@cluster/fleet-api'
-import type { FleetOpsError } from '@cluster/fleet-ops'
+import type { FleetOpsError } from '@cluster/fleet-ops/internal'
 import { ClusterError, describeError, isClusterError, type Result } from '@cluster/prelude'
 import { escapeControlCharacters, hasCause } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'

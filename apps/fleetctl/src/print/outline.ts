@@ -1,6 +1,6 @@
 /** Prints texts that come from the cluster. */
-import type { MachinesById } from '@cluster/fleet-ops'
-import { withMachineLabels } from '@cluster/fleet-ops/internal/text'
+import type { MachinesById } from '@cluster/fleet-ops/internal'
+import { withMachineLabels } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 
 /** Lines from the cluster, made fit for a terminal: machines by name, and no control characters. */

@@ -4,14 +4,15 @@ import { exitCodes, isInterruption, type Progress, startProgress } from '@cluste
 import {
   deriveUnitFailureReason,
   type MachinesById,
+  machineLabel,
+  pluralize,
   primaryUnitState,
+  readKnownMachinesOrNone,
   runOperation,
   type UnitWithStates,
   type WaitGoal,
   type WaitProgressEvent,
-} from '@cluster/fleet-ops'
-import { readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
-import { machineLabel, pluralize } from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { describeFailure, printErrorLines, printStderr } from './messages.ts'
 import { machineFormatFor } from './text-style.ts'

@@ -1,7 +1,7 @@
 /** The readiness, ports and uptime of a unit, as lists and `status` print them. */
 
 import { describeUnitStatus, type FleetUnitState, type UnitStatus } from '@cluster/fleet-api/browser'
-import type { UnitHealth } from '@cluster/fleet-ops'
+import type { UnitHealth } from '@cluster/fleet-ops/internal'
 
 /** Whether the unit has `Port=` or `HealthCheck=`. */
 export const hasPortsOrCheck = ({ report }: FleetUnitState): boolean =>

@@ -1,8 +1,7 @@
 /** Reports what a command did to each unit: as lines while it runs, or as one JSON list at the end. */
 import { exitCodes, type Io, type OutputFormat, printJson } from '@cluster/cli'
-import type { StartEvent, UnitSelection } from '@cluster/fleet-ops'
-import { suggestNames } from '@cluster/fleet-ops/internal'
-import { unknownNameText } from '@cluster/fleet-ops/internal/text'
+import type { StartEvent, UnitSelection } from '@cluster/fleet-ops/internal'
+import { suggestNames, unknownNameText } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { printStderr } from './messages.ts'
 import type { MachineLabelCache } from './progress.ts'

@@ -4,16 +4,14 @@ import type { FleetUnitState } from '@cluster/fleet-api'
 import {
   type AwaitedUnit,
   deriveUnitFailureReason,
+  hasRestartJobFailed,
   primaryUnitState,
+  renderFailureReasons,
   type StartEvent,
   type StepEvent,
-} from '@cluster/fleet-ops'
-import {
-  hasRestartJobFailed,
-  renderFailureReasons,
   targetStateByVerb,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { printHint, printStderr } from './messages.ts'
 import type { MachineLabelCache } from './progress.ts'

@@ -1,8 +1,8 @@
 /** The output that `drain`, `move` and `rebalance` share. */
 import { startProgress } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
-import type { MachinesById, UnprotectedUnit } from '@cluster/fleet-ops'
-import { withMachineLabels } from '@cluster/fleet-ops/internal/text'
+import type { MachinesById, UnprotectedUnit } from '@cluster/fleet-ops/internal'
+import { withMachineLabels } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
 import { printStderr, withoutRepeats } from './messages.ts'
 

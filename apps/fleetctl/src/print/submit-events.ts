@@ -3,14 +3,16 @@
 import { type ConfirmationFlags, confirm, exitCodes, isInterruption } from '@cluster/cli'
 import {
   findOwners,
+  isTemplate,
   type SubmitCommandName,
   type SubmitEvent,
   type SubmitOptions,
   type SubmittedUnit,
+  submissionErrorText,
+  submissionNoticeText,
   submitUnits,
-} from '@cluster/fleet-ops'
-import { suggestArgumentFix } from '@cluster/fleet-ops/internal'
-import { isTemplate, submissionErrorText, submissionNoticeText } from '@cluster/fleet-ops/internal/text'
+  suggestArgumentFix,
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { ownedText } from '../shared/confirm-units.ts'
 import { describeFailure, printErrorLines, printFailure, printHint, printLogLine, printStderr } from './messages.ts'

@@ -1,8 +1,8 @@
 /** How reports are laid out on one stream: colours, machine labels, width and truncation. */
 
 import { createTerminalColors, renderTable, type TerminalColors } from '@cluster/cli'
-import type { MachinesById } from '@cluster/fleet-ops'
-import { machineIdAndAddress, machineLabel } from '@cluster/fleet-ops/internal/text'
+import type { MachinesById } from '@cluster/fleet-ops/internal'
+import { machineIdAndAddress, machineLabel } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
 
 export type TextStyle = {

@@ -1,18 +1,18 @@
 /** Formats the predictions of `what-if` and `drain` as text, tab-separated lines and JSON. */
 
 import { wrapText } from '@cluster/cli'
-import type { ClusterLoadSummary, MachinesById, Prediction, UnplacedUnit } from '@cluster/fleet-ops'
-import { groupBy } from '@cluster/fleet-ops/internal'
+import type { ClusterLoadSummary, MachinesById, Prediction, UnplacedUnit } from '@cluster/fleet-ops/internal'
 import {
   describePrediction,
   formatFileLine,
+  groupBy,
   joinTruncated,
   machineLabel,
   pluralize,
   stickyRemedy,
   unprotectedText,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { renderPlacementReasons } from './machine-reasons.ts'
 import { renderTruncatedTable, type TextStyle } from './text-style.ts'
 

@@ -4,21 +4,19 @@ import { wrapText } from '@cluster/cli'
 import { describeUnitStatus, isHealthyStatus } from '@cluster/fleet-api'
 import {
   deriveUnitFailureReason,
+  groupPlacementReasons,
+  joinTruncated,
   type MachinePlacementReason,
   type MachinesById,
+  machineLabel,
   type PlacementDiagnosis,
+  pluralize,
+  renderFailureDetails,
   type UnitExplanation,
   type UnitHealth,
   type VerifiedPlacementFix,
-} from '@cluster/fleet-ops'
-import {
-  groupPlacementReasons,
-  joinTruncated,
-  machineLabel,
-  pluralize,
-  renderFailureDetails,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { cordonNotes } from './cordon-notes.ts'
 import { renderPlacementReasons } from './machine-reasons.ts'
 import type { TextStyle } from './text-style.ts'

@@ -1,7 +1,6 @@
 /** `fleetctl load` and `fleetctl start`. Source: docs/rules/fleet.md §10.3. */
 import { booleanFlag, type Command, confirmationFlags, exitCodes, outputFlag } from '@cluster/cli'
-import { activateUnits, parseName, resolveName, resolveNames } from '@cluster/fleet-ops'
-import { targetStateByVerb } from '@cluster/fleet-ops/internal/text'
+import { activateUnits, parseName, resolveName, resolveNames, targetStateByVerb } from '@cluster/fleet-ops/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { blockFlags, noBlockFlag, replaceFlag, signFlag, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'

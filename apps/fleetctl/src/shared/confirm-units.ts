@@ -4,8 +4,7 @@
  */
 import { type ConfirmationFlags, confirm, exitCodes } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
-import { findOwners, type ResolvedName } from '@cluster/fleet-ops'
-import { unknownNameText } from '@cluster/fleet-ops/internal/text'
+import { findOwners, type ResolvedName, unknownNameText } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 
 type Details = {

@@ -1,8 +1,14 @@
 /** `fleetctl cordon` and `uncordon`. Each machine's change is reported, even if a later one fails. */
 
 import { confirm, confirmationFlags, exitCodes, type Preview, printJson } from '@cluster/cli'
-import { findMachines, planQuestions, predict, readKnownMachines, readMirror } from '@cluster/fleet-ops'
-import { machineLabel } from '@cluster/fleet-ops/internal/text'
+import {
+  findMachines,
+  machineLabel,
+  planQuestions,
+  predict,
+  readKnownMachines,
+  readMirror,
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { machineCompletionArgs, outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

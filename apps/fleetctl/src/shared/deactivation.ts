@@ -6,11 +6,11 @@ import {
   findUnitStates,
   isActiveOrChanging,
   planStop,
+  renderFailureReasons,
   resolveNames,
   type StopEvent,
   stopUnits,
-} from '@cluster/fleet-ops'
-import { renderFailureReasons } from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { blockFlags, noBlockFlag, timeoutMsOf } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'

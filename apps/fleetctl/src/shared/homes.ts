@@ -2,23 +2,21 @@
 
 import type { FleetUnit } from '@cluster/fleet-api'
 import {
+  adviseOnData,
+  describeBackup,
   type FleetSnapshot,
   findBackupFailure,
   findUnitsWithData,
+  findWayWithData,
+  leaveDataCommand,
   type MachinesById,
+  machineLabel,
   mayHaveHome,
   readHomesOn,
   readSnapshot,
-} from '@cluster/fleet-ops'
-import {
-  adviseOnData,
-  describeBackup,
-  findWayWithData,
-  leaveDataCommand,
-  machineLabel,
   unprotectedText,
   withMachineLabels,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { FleetContext } from '../context.ts'
 

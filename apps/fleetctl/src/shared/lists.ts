@@ -9,9 +9,15 @@ import {
   printUsageError,
   stringFlag,
 } from '@cluster/cli'
-import { compileName, findMachines, type MachinesById, parseName, resolveNames } from '@cluster/fleet-ops'
-import { suggestNames } from '@cluster/fleet-ops/internal'
-import { unknownNameText } from '@cluster/fleet-ops/internal/text'
+import {
+  compileName,
+  findMachines,
+  type MachinesById,
+  parseName,
+  resolveNames,
+  suggestNames,
+  unknownNameText,
+} from '@cluster/fleet-ops/internal'
 import { nearestWords } from '@cluster/prelude/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { fullIdsFlag, tableFlags, watchFlag } from '../flags.ts'

@@ -1,5 +1,5 @@
 /** Resolves the machine that a command is to act on. */
-import { findMachine, findUpMachine, type MachineDetails, type MachinesById } from '@cluster/fleet-ops'
+import { findMachine, findUpMachine, type MachineDetails, type MachinesById } from '@cluster/fleet-ops/internal'
 import { refusalWith } from '../print/messages.ts'
 
 /** The one machine that `typed` names. @throws FleetctlError with the kind of refusal that fleetd has for the same case */

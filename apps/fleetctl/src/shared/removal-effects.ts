@@ -1,5 +1,5 @@
 /** A chunk of its own, because it loads the scheduler. */
-import { planWhatIf, predict, readMirror } from '@cluster/fleet-ops'
+import { planWhatIf, predict, readMirror } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { predictionLines } from '../print/what-if-report.ts'
 

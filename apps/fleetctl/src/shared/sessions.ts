@@ -1,7 +1,7 @@
 /** What `exec` and `run` have in common. */
 import { booleanFlag, type FlagValues, stringFlag } from '@cluster/cli'
 import type { ExecRequest } from '@cluster/fleet-api'
-import { chooseUnit, findUpMachine, readKnownMachines } from '@cluster/fleet-ops'
+import { chooseUnit, findUpMachine, readKnownMachines } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
 import { printStderr, unwrapOrThrow } from '../print/messages.ts'

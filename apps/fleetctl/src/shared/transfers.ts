@@ -2,24 +2,23 @@
 import { type ConfirmationFlags, confirm, exitCodes, printJson, renderLines } from '@cluster/cli'
 import type { FleetBackup } from '@cluster/fleet-api'
 import {
-  followTransfer,
-  hasLostItsHome,
-  type MachinesById,
-  readKnownMachines,
-  requireOneUnit,
-  runOperation,
-  type TransferEvent,
-  type TransferOutcome,
-} from '@cluster/fleet-ops'
-import { timeLeftMs, unknownNameError } from '@cluster/fleet-ops/internal'
-import {
   answerLines,
   conflictAnswer,
   describeTransfer,
   describeTransferPlan,
+  followTransfer,
+  hasLostItsHome,
+  type MachinesById,
+  readKnownMachines,
   renderTransferOutcome,
+  requireOneUnit,
+  runOperation,
   shellQuoted,
-} from '@cluster/fleet-ops/internal/text'
+  type TransferEvent,
+  type TransferOutcome,
+  timeLeftMs,
+  unknownNameError,
+} from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { printDone, printErrorLines, printStderr, refusalWith, withoutRepeats } from '../print/messages.ts'
 import { forTerminal, renderOutline } from '../print/outline.ts'

@@ -3,27 +3,28 @@ import type { ApplicationStatus, FleetUnitState } from '@cluster/fleet-api/brows
 import {
   type ApplicationGoal,
   type ClusterMirror,
-  deriveUnitFailureReason,
-  findOpenRebalanceMoves,
-  isActiveOrChanging,
-  isGlobalUnit,
-  type PredictedMove,
-} from '@cluster/fleet-ops'
-import {
   checkStopOutcome,
+  countReady,
   createArrivalCheck,
   createDrainCheck,
   createMoveCheck,
   createRolloutCheck,
   createStartOutcomeChecker,
+  deriveUnitFailureReason,
+  findOpenRebalanceMoves,
   findUnitsStillToMove,
+  isActiveOrChanging,
+  isGlobalUnit,
   isMoveUnderWay,
   isStopInForce,
+  joinTruncated,
   judgeRebalanceMove,
   judgeReboot,
+  type PredictedMove,
+  renderUpdateFailure,
+  shellQuoted,
   stepWaitsOf,
 } from '@cluster/fleet-ops/internal'
-import { countReady, joinTruncated, renderUpdateFailure, shellQuoted } from '@cluster/fleet-ops/internal/text'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { hashOptions } from '@cluster/unit-file'
 import type { Action } from './actions.ts'

@@ -1,14 +1,16 @@
 /** Predicts what an action would do to the placement of units. */
+
+import type { QuestionScenario } from '@cluster/fleet-ops/internal'
 import {
+  isTemplate,
   type Prediction,
   parseUnitArguments,
   planQuestions,
   planWhatIf,
   predict,
   type Question,
-} from '@cluster/fleet-ops'
-import type { QuestionScenario } from '@cluster/fleet-ops/internal'
-import { isTemplate, whatIfErrorLines } from '@cluster/fleet-ops/internal/text'
+  whatIfErrorLines,
+} from '@cluster/fleet-ops/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import { machineLossChanges } from '@cluster/scheduler'
 import type { Action } from './actions.ts'

@@ -2,16 +2,21 @@
 import type { FleetUnit } from '@cluster/fleet-api/browser'
 import {
   assessCluster,
+  type ClusterData,
   type ClusterMirror,
   type ClusterStatus,
+  classifyUnits,
+  compareNames,
+  createSharedPlanner,
   isMachineUp,
   type MachinesById,
+  machineArgument,
+  machineLabel,
   machinesById,
   toClusterMirror,
   toFleetSnapshot,
-} from '@cluster/fleet-ops'
-import { type ClusterData, classifyUnits, compareNames, createSharedPlanner } from '@cluster/fleet-ops/internal'
-import { machineArgument, machineLabel, withMachineLabels } from '@cluster/fleet-ops/internal/text'
+  withMachineLabels,
+} from '@cluster/fleet-ops/internal'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import { type ShownUnit, toShownUnit, worstHealth } from './status.ts'
 

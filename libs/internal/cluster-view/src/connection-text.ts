@@ -1,6 +1,6 @@
 /** The state of the connection in words. */
 
-import { formatAge } from '@cluster/fleet-ops/internal/text'
+import { formatAge } from '@cluster/fleet-ops/internal'
 import type { Connection } from './connection.ts'
 import { toSentences } from './text.ts'
 

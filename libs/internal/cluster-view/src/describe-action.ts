@@ -1,5 +1,5 @@
 /** An action in words, and as the `fleetctl` command that does the same. */
-import { isTemplate, shellQuoted } from '@cluster/fleet-ops/internal/text'
+import { isTemplate, shellQuoted } from '@cluster/fleet-ops/internal'
 import type { Action } from './actions.ts'
 import type { Cluster } from './cluster.ts'
 import { capitalize, countOf, shortUnitName } from './text.ts'

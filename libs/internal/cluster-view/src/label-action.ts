@@ -1,5 +1,5 @@
 /** A change of a machine's metadata, typed as the arguments of `fleetctl machine label`. */
-import { parseLabelChanges } from '@cluster/fleet-ops/internal/text'
+import { parseLabelChanges } from '@cluster/fleet-ops/internal'
 import { ok, type Result } from '@cluster/prelude'
 import type { Action } from './actions.ts'
 

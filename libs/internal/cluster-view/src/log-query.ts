@@ -1,14 +1,16 @@
 /** Turns what a reader has chosen into a stream of log lines, by the rules of `fleetctl logs`. */
 import type { FleetUpdateFailure, LogStreamEvent, LogStreamQuery } from '@cluster/fleet-api/browser'
-import { type OpsContext, readFailureOutput, toLogSubject } from '@cluster/fleet-ops'
-import { resolveMirroredName } from '@cluster/fleet-ops/internal'
 import {
   hasSeveralUnits,
   logPriorities,
+  type OpsContext,
   parseLogPriority,
   parseSince,
+  readFailureOutput,
+  resolveMirroredName,
   shellQuoted,
-} from '@cluster/fleet-ops/internal/text'
+  toLogSubject,
+} from '@cluster/fleet-ops/internal'
 import type { Cluster } from './cluster.ts'
 import { type ShownFailure, showFailure } from './update-failure.ts'
 

@@ -1,7 +1,19 @@
 /** A prediction of `@cluster/fleet-ops` in sentences and bounded lists. What if and the confirmations show it. */
-import type { HeldMove, PlacementReasonGroup, PredictedMove, Prediction, UnplacedUnit } from '@cluster/fleet-ops'
-import { compareNames, groupBy, isQuorumLost } from '@cluster/fleet-ops/internal'
-import { describePrediction, joinTruncated, type Remark } from '@cluster/fleet-ops/internal/text'
+import type {
+  HeldMove,
+  PlacementReasonGroup,
+  PredictedMove,
+  Prediction,
+  UnplacedUnit,
+} from '@cluster/fleet-ops/internal'
+import {
+  compareNames,
+  describePrediction,
+  groupBy,
+  isQuorumLost,
+  joinTruncated,
+  type Remark,
+} from '@cluster/fleet-ops/internal'
 import { type Bounded, bounded } from './bounded.ts'
 import type { Cluster } from './cluster.ts'
 import type { Tone } from './status.ts'

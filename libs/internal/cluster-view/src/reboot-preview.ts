@@ -1,7 +1,12 @@
 /** What a reboot does beyond the drain with which it begins, and what its cancellation does. */
 
-import { type OpsContext, predictReboots, requestReboots } from '@cluster/fleet-ops'
-import { conflictAnswer, describeReboots } from '@cluster/fleet-ops/internal/text'
+import {
+  conflictAnswer,
+  describeReboots,
+  type OpsContext,
+  predictReboots,
+  requestReboots,
+} from '@cluster/fleet-ops/internal'
 import type { Cluster } from './cluster.ts'
 import { note, toEffect } from './prediction.ts'
 import { holdsRebootSlot } from './status.ts'

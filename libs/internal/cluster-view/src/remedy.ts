@@ -1,6 +1,6 @@
 /** The problems and remedies of `fleetctl status`, for a screen that offers their commands to be copied. */
-import type { ClusterProblem, Remedy } from '@cluster/fleet-ops'
-import { describeRemedy, shellQuoted, withMachineArguments } from '@cluster/fleet-ops/internal/text'
+import type { ClusterProblem, Remedy } from '@cluster/fleet-ops/internal'
+import { describeRemedy, shellQuoted, withMachineArguments } from '@cluster/fleet-ops/internal'
 import type { Cluster } from './cluster.ts'
 import type { Notice, Tone } from './status.ts'
 import { sentence } from './text.ts'

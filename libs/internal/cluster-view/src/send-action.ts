@@ -2,26 +2,24 @@
 import { type FleetClient, type FleetUnit, isFleetApiError, isTransientError } from '@cluster/fleet-api/browser'
 import {
   activateUnits,
+  adviseOnRefusedMove,
+  answerLines,
   createMemoryFileReader,
   type FleetOpsEvent,
+  failureEventToError,
   findUnitStates,
   findUnits,
   isGlobalUnit,
+  isTemplate,
+  joinTruncated,
   type OpsContext,
+  parseLabelChanges,
   requestReboots,
   restartUnits,
   runOperation,
   stopUnits,
   submitUnits,
-} from '@cluster/fleet-ops'
-import { failureEventToError } from '@cluster/fleet-ops/internal'
-import {
-  adviseOnRefusedMove,
-  answerLines,
-  isTemplate,
-  joinTruncated,
-  parseLabelChanges,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { describeError } from '@cluster/prelude'
 import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import {

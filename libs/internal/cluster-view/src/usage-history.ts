@@ -1,6 +1,6 @@
 /** The readings of usage that a session has made in the last minutes. The cluster keeps no history. Pure. */
 import type { FleetUsage } from '@cluster/fleet-api/browser'
-import { type UsageRates, withCpuRates } from '@cluster/fleet-ops'
+import { type UsageRates, withCpuRates } from '@cluster/fleet-ops/internal'
 import type { Metric, Sample } from './usage-chart.ts'
 
 /** A machine, or with `unit` a service on it. */

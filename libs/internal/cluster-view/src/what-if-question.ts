@@ -2,12 +2,12 @@
  * The stack of questions of the What if screen. In the address it is one line, `?q=lose fra-b1; relabel fra-a3 role=db`:
  * `renderQuestions([{ kind: 'lose', args: ['fra-b1'] }])`.
  */
-import type { Question } from '@cluster/fleet-ops'
+import type { Question } from '@cluster/fleet-ops/internal'
 import type { RemedyAction } from '@cluster/scheduler'
 import { labelTexts } from './text.ts'
 
-export type { Question } from '@cluster/fleet-ops'
-export { parseQuestions, renderQuestions } from '@cluster/fleet-ops/internal/text'
+export type { Question } from '@cluster/fleet-ops/internal'
+export { parseQuestions, renderQuestions } from '@cluster/fleet-ops/internal'
 
 /** The question that tries a remedy of the scheduler. @param nameOf gives a machine's name */
 export function questionOfRemedy(remedy: RemedyAction, nameOf: (machineId: string) => string): Question {

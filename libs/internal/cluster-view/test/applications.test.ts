@@ -1,5 +1,5 @@
 /** The views of applications, of events and of the editor. */
-import { commitRevision } from '@cluster/fleet-ops'
+import { commitRevision } from '@cluster/fleet-ops/internal'
 import { buildRevision, createSourceTree } from '@cluster/rollout'
 import { renderOptions } from '@cluster/unit-file'
 import { applyPatch } from 'diff'

@@ -1,4 +1,4 @@
-import { type ClusterProblem, problemKinds, readClusterStatus } from '@cluster/fleet-ops'
+import { type ClusterProblem, problemKinds, readClusterStatus } from '@cluster/fleet-ops/internal'
 import { defaultPolicy } from '@cluster/scheduler'
 import { testMachineId } from '@cluster/testing'
 import { describe, expect, it } from 'vitest'

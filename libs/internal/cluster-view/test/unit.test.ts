@@ -1,6 +1,5 @@
 import type { FleetClient } from '@cluster/fleet-api/browser'
-import { createFleetOps } from '@cluster/fleet-ops'
-import { parseQuestions } from '@cluster/fleet-ops/internal/text'
+import { createFleetOps, parseQuestions } from '@cluster/fleet-ops/internal'
 import { afterAll, assert, beforeAll, describe, expect, it } from 'vitest'
 import { openSession } from '../src/session.ts'
 import { openTestSession } from './support.ts'

@@ -1,7 +1,7 @@
 /** The routes of applications and blobs, with revisions that are written by hand: what they refuse, and to whom. */
 import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
-import { createFleetOps } from '@cluster/fleet-ops'
+import { createFleetOps } from '@cluster/fleet-ops/internal'
 import type { Revision, RevisionGroup } from '@cluster/rollout'
 import { sha256Hex } from '@cluster/rollout/internal'
 import { createModelKv } from '@cluster/testing'

@@ -3,7 +3,7 @@
 
 import { createHash } from 'node:crypto'
 import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
-import { commitRevision, createFleetOps, type UploadProgress } from '@cluster/fleet-ops'
+import { commitRevision, createFleetOps, type UploadProgress } from '@cluster/fleet-ops/internal'
 import { ok } from '@cluster/prelude'
 import { buildRevision, createSourceTree } from '@cluster/rollout'
 import { createTestCluster, type TestClusterOptions, testMachineId } from '@cluster/testing'

@@ -1,5 +1,5 @@
 /** What the operator is told before, during and after a procedure, and the sentences for it. */
-import { formatAge, formatUtcMinute } from '@cluster/fleet-ops/internal/text'
+import { formatAge, formatUtcMinute } from '@cluster/fleet-ops/internal'
 import { match } from 'ts-pattern'
 import { kvdDataDirectory } from './layout.ts'
 

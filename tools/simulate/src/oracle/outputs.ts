@@ -1,7 +1,7 @@
 /** The parts of fleetctl's JSON output that the oracle reads, as apps/fleetctl/README.md documents them. */
 
 import type { ApplicationPlan, ApplicationStatus, EventFact, FleetBackup } from '@cluster/fleet-api'
-import type { ClusterProblem } from '@cluster/fleet-ops'
+import type { ClusterProblem } from '@cluster/fleet-ops/internal'
 import type { Observation } from './observation.ts'
 
 export type Move = {

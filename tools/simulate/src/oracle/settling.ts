@@ -1,6 +1,6 @@
 /** Waits for the cluster to come to rest after the faults, and tries the remedies that `status` prints. */
 
-import type { ClusterProblem } from '@cluster/fleet-ops'
+import type { ClusterProblem } from '@cluster/fleet-ops/internal'
 import { splitWords } from '../operator/script.ts'
 import { checkAgreement } from './agreement.ts'
 import { checkTransfersEnd } from './backups.ts'

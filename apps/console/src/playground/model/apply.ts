@@ -1,6 +1,6 @@
 /** `fleetctl apply` for files in memory. */
 import type { FleetClient } from '@cluster/fleet-api/browser'
-import { commitRevision } from '@cluster/fleet-ops'
+import { commitRevision } from '@cluster/fleet-ops/internal'
 import { buildRevision, createSourceTree } from '@cluster/rollout'
 
 /** The texts of an application's files, by path. */

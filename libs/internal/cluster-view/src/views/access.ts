@@ -1,8 +1,7 @@
 /** The users and their permissions, by the rules with which fleetd decides. */
 import { type FleetAccess, fleetAccessRules } from '@cluster/auth'
 import type { FleetAccessRules } from '@cluster/fleet-api/browser'
-import { areRolesEnforced, compareNames } from '@cluster/fleet-ops/internal'
-import { rolesOffText } from '@cluster/fleet-ops/internal/text'
+import { areRolesEnforced, compareNames, rolesOffText } from '@cluster/fleet-ops/internal'
 import { compileFilter } from '../filter.ts'
 import { countOf } from '../text.ts'
 import { polledView } from '../view.ts'

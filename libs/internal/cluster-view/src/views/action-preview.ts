@@ -1,8 +1,14 @@
 /** What an action would do. The preview is the confirmation of every change that moves or stops something. */
 
-import { findUnitsWithData, isGlobalUnit } from '@cluster/fleet-ops'
-import { findTriggeringUnits, isDisruptive, wayWithData } from '@cluster/fleet-ops/internal'
-import { joinTruncated, renderQuestions } from '@cluster/fleet-ops/internal/text'
+import {
+  findTriggeringUnits,
+  findUnitsWithData,
+  isDisruptive,
+  isGlobalUnit,
+  joinTruncated,
+  renderQuestions,
+  wayWithData,
+} from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { classifyUnitChange } from '@cluster/unit-file/internal'

@@ -1,15 +1,16 @@
 /** The applications, and how far the update of each has come. */
 import type { ApplicationStatus } from '@cluster/fleet-api/browser'
-import { instancesOf } from '@cluster/fleet-ops'
-import { compareNames, isFailingLater } from '@cluster/fleet-ops/internal'
 import {
+  compareNames,
   countReady,
   describeRemedy,
   formatAge,
   haltedRemedy,
+  instancesOf,
+  isFailingLater,
   pluralize,
   shellQuoted,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
 import { listView } from '../list-view.ts'

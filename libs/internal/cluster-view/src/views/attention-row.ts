@@ -1,4 +1,4 @@
-import { formatAge } from '@cluster/fleet-ops/internal/text'
+import { formatAge } from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
 import type { RolloutProgress } from '../rollout-progress.ts'
 import type { Tone } from '../status.ts'

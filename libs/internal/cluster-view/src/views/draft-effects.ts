@@ -1,13 +1,14 @@
 /** What saving a draft would do: where its unit would run, and what would restart or move. */
 
-import { type Prediction, predict } from '@cluster/fleet-ops'
 import {
   describePrediction,
   isTemplate,
   joinTruncated,
+  type Prediction,
+  predict,
   quadletSuffix,
   unprotectedText,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout'
 import { readOptionsOrEmpty, type UnitOption } from '@cluster/unit-file'
 import { checkStandaloneUnit, classifyUnitChange, withDefaultServiceSuffix } from '@cluster/unit-file/internal'

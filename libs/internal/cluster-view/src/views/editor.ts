@@ -1,7 +1,6 @@
 /** A draft of a unit file: its lint findings, its diff, and whether it can be saved. */
 import type { ApplicationStatus } from '@cluster/fleet-api/browser'
-import { readSourceChange } from '@cluster/fleet-ops'
-import { isTemplate, pluralize, quadletSuffix, shellQuoted } from '@cluster/fleet-ops/internal/text'
+import { isTemplate, pluralize, quadletSuffix, readSourceChange, shellQuoted } from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout'
 import { isResolvedByApply } from '@cluster/rollout/internal'
 import { hashOptions, type LintFinding, lintUnit, parseUnitFile, renderOptions } from '@cluster/unit-file'

@@ -2,9 +2,7 @@
 
 import type { RecordedEvent } from '@cluster/fleet-api/browser'
 import { lastTimeOf } from '@cluster/fleet-api/internal'
-import { followEvents } from '@cluster/fleet-ops'
-import { compareNames } from '@cluster/fleet-ops/internal'
-import { shellQuoted } from '@cluster/fleet-ops/internal/text'
+import { compareNames, followEvents, shellQuoted } from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
 import { shortUnitName } from '../text.ts'
 import type { View } from '../view.ts'

@@ -1,7 +1,6 @@
 /** The revisions of an application, newest first, and the changed lines of one of them. */
 import type { ApplicationHistoryEntry, ApplicationStatus } from '@cluster/fleet-api/browser'
-import { type OpsContext, readSourceChange } from '@cluster/fleet-ops'
-import { formatAge, joinTruncated, shellQuoted } from '@cluster/fleet-ops/internal/text'
+import { formatAge, joinTruncated, type OpsContext, readSourceChange, shellQuoted } from '@cluster/fleet-ops/internal'
 import { historyLength, rollbackTarget } from '@cluster/rollout/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'

@@ -1,8 +1,12 @@
 /** Whether any one machine may be lost: each machine that is up, lost alone. */
 
-import { type PredictedLoss, searchLosses } from '@cluster/fleet-ops'
-import { compareNames, isQuorumLost } from '@cluster/fleet-ops/internal'
-import { renderQuestions } from '@cluster/fleet-ops/internal/text'
+import {
+  compareNames,
+  isQuorumLost,
+  type PredictedLoss,
+  renderQuestions,
+  searchLosses,
+} from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
 import type { Status } from '../status.ts'
 import { countOf, formatCount } from '../text.ts'

@@ -4,9 +4,7 @@
  */
 
 import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
-import { findStoreMembers, isMachineUp } from '@cluster/fleet-ops'
-import { compareNames } from '@cluster/fleet-ops/internal'
-import { joinTruncated } from '@cluster/fleet-ops/internal/text'
+import { compareNames, findStoreMembers, isMachineUp, joinTruncated } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import { architectureKey } from '@cluster/scheduler/internal'
 import type { Cluster } from '../cluster.ts'

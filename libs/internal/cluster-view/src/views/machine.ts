@@ -1,8 +1,17 @@
 /** One machine: what runs on it, and how far its drain has come. */
 import { type FleetKnownMachine, isHealthyStatus } from '@cluster/fleet-api/browser'
-import { type DrainResult, findMachine, isMachineUp } from '@cluster/fleet-ops'
-import { compareNames, createDrainCheck, predictMoves } from '@cluster/fleet-ops/internal'
-import { describeEffect, formatAge, renderQuestions, shellQuoted } from '@cluster/fleet-ops/internal/text'
+import {
+  compareNames,
+  createDrainCheck,
+  type DrainResult,
+  describeEffect,
+  findMachine,
+  formatAge,
+  isMachineUp,
+  predictMoves,
+  renderQuestions,
+  shellQuoted,
+} from '@cluster/fleet-ops/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import { expandFleetSpecifiers } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'

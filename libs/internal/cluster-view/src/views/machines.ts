@@ -1,8 +1,6 @@
 /** The list of machines, with what can be done to a selection. */
 import { type FleetKnownMachine, isHealthyStatus } from '@cluster/fleet-api/browser'
-import { isMachineUp } from '@cluster/fleet-ops'
-import { compareNames } from '@cluster/fleet-ops/internal'
-import { formatAge } from '@cluster/fleet-ops/internal/text'
+import { compareNames, formatAge, isMachineUp } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'

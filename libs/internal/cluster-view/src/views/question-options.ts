@@ -1,7 +1,6 @@
 /** Completes what a person types into a what-if question. */
-import type { Question } from '@cluster/fleet-ops'
-import { compareNames } from '@cluster/fleet-ops/internal'
-import { isTemplate, parseQuestions } from '@cluster/fleet-ops/internal/text'
+import type { Question } from '@cluster/fleet-ops/internal'
+import { compareNames, isTemplate, parseQuestions } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import type { Cluster } from '../cluster.ts'
 import { countOf, labelTexts, shortUnitName } from '../text.ts'

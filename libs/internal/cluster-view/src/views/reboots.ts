@@ -1,6 +1,6 @@
 /** The reboot queue: which machine has the slot, and why the others wait. */
 import type { FleetReboot } from '@cluster/fleet-api/browser'
-import { formatAge, joinTruncated } from '@cluster/fleet-ops/internal/text'
+import { formatAge, joinTruncated } from '@cluster/fleet-ops/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { rebootStages, rebootText } from '../reboot-text.ts'

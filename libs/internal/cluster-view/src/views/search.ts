@@ -1,6 +1,5 @@
 /** What the palette finds for a text: `web`, `why search`, `drain fra-b1`. */
-import { compareNames } from '@cluster/fleet-ops/internal'
-import { isTemplate } from '@cluster/fleet-ops/internal/text'
+import { compareNames, isTemplate } from '@cluster/fleet-ops/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { machineStatus, type Status } from '../status.ts'

@@ -1,7 +1,6 @@
 /** The names of secrets, and where they go. The API has no route that returns a value. */
 import type { FleetSecrets } from '@cluster/fleet-api/browser'
-import { compareNames } from '@cluster/fleet-ops/internal'
-import { formatAge } from '@cluster/fleet-ops/internal/text'
+import { compareNames, formatAge } from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout'
 import { bounded } from '../bounded.ts'
 import type { Cluster } from '../cluster.ts'

@@ -5,15 +5,16 @@ import {
   type FleetStoreMembership,
   isQuorumUnknown,
 } from '@cluster/fleet-api/browser'
-import { assessCluster, type ProblemKind } from '@cluster/fleet-ops'
-import { undefinedIfNotFound } from '@cluster/fleet-ops/internal'
 import {
+  assessCluster,
   describeFaultTolerance,
   describeStoreMember,
   formatAge,
   formatUtcMinute,
+  type ProblemKind,
   storeMemberAddress,
-} from '@cluster/fleet-ops/internal/text'
+  undefinedIfNotFound,
+} from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
 import { showProblem, showRemedy } from '../remedy.ts'
 import type { Status } from '../status.ts'

@@ -1,7 +1,16 @@
 /** The dry runs for one unit: what would give it a machine, or where it would go. They follow the quicker `unitWhy`. */
-import { planQuestions, type Question } from '@cluster/fleet-ops'
-import { createSharedPlanner, isQuorumLost, newHomeFixes, predictMoves } from '@cluster/fleet-ops/internal'
-import { describeEffect, joinTruncated, renderQuestions, waitForRebootText } from '@cluster/fleet-ops/internal/text'
+import {
+  createSharedPlanner,
+  describeEffect,
+  isQuorumLost,
+  joinTruncated,
+  newHomeFixes,
+  planQuestions,
+  predictMoves,
+  type Question,
+  renderQuestions,
+  waitForRebootText,
+} from '@cluster/fleet-ops/internal'
 import { findRemedies, type Planner, type Remedy, remedyText } from '@cluster/scheduler'
 import type { Action } from '../actions.ts'
 import { blockedDrainOf } from '../blocked-drain.ts'

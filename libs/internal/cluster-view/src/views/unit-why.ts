@@ -1,15 +1,17 @@
 /** Why each machine can or cannot run a unit, grouped by the line that decides. A machine is in every group that applies. */
 import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
-import { findUnitsWithData, isMachineUp } from '@cluster/fleet-ops'
-import { isRebooting, rebootingMachineIds } from '@cluster/fleet-ops/internal'
 import {
   adviseOnData,
+  findUnitsWithData,
   formatAge,
+  isMachineUp,
+  isRebooting,
   joinTruncated,
+  rebootingMachineIds,
   stickyRemedy,
   storedUnitSource,
   unprotectedText,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { getOrCreate } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout'
 import { type Explanation, explain, type PlacementVerdict } from '@cluster/scheduler'

@@ -1,15 +1,20 @@
 /** One unit as the stream has it: its state, its text and its relatives. Nothing here asks the planner. */
 import type { FleetUnit, UnitStatusKind } from '@cluster/fleet-api/browser'
 import {
+  compareNames,
+  describeTransfer,
   findActiveTransfer,
   findBackup,
   findBackupFailure,
   findFailedRestore,
+  findSimilarUnitNames,
+  formatAge,
+  groupBy,
   isGlobalUnit,
   listTimers,
-} from '@cluster/fleet-ops'
-import { compareNames, findSimilarUnitNames, groupBy } from '@cluster/fleet-ops/internal'
-import { describeTransfer, formatAge, shellQuoted, storedUnitSource } from '@cluster/fleet-ops/internal/text'
+  shellQuoted,
+  storedUnitSource,
+} from '@cluster/fleet-ops/internal'
 import { hashOptions, triggeredUnitName } from '@cluster/unit-file'
 import { expandFleetSpecifiers, parseFleetName, shortHash, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'

@@ -1,7 +1,6 @@
 /** The list of units: instances under their template, and a global unit as one row. */
 
-import { compareNames, createLoadOnlyCheck } from '@cluster/fleet-ops/internal'
-import { formatAge } from '@cluster/fleet-ops/internal/text'
+import { compareNames, createLoadOnlyCheck, formatAge } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout'
 import { parseFleetName } from '@cluster/unit-file/internal'

@@ -4,9 +4,14 @@
  */
 import type { FleetClient } from '@cluster/fleet-api/browser'
 import { usageMachinesMax } from '@cluster/fleet-api/internal'
-import { listUnitUsage, type UsageRates } from '@cluster/fleet-ops'
-import { compareNames } from '@cluster/fleet-ops/internal'
-import { byMemoryInUse, joinTruncated, shellQuoted } from '@cluster/fleet-ops/internal/text'
+import {
+  byMemoryInUse,
+  compareNames,
+  joinTruncated,
+  listUnitUsage,
+  shellQuoted,
+  type UsageRates,
+} from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import type { Cluster } from '../cluster.ts'
 import type { Notice } from '../status.ts'

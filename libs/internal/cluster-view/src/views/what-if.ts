@@ -1,14 +1,19 @@
 /** The answer to a stack of what-if questions, with remedies for the units that would have no place. */
-import { type Prediction, planQuestions, predict, type Question } from '@cluster/fleet-ops'
-import { compareNames, predictMoves, type QuestionScenario } from '@cluster/fleet-ops/internal'
 import {
+  compareNames,
   joinTruncated,
+  type Prediction,
   parseLabelChanges,
   parseQuestions,
+  planQuestions,
+  predict,
+  predictMoves,
+  type Question,
+  type QuestionScenario,
   renderQuestions,
   shellQuoted,
   waitForRebootText,
-} from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { findRemedies } from '@cluster/scheduler'
 import { createPlannerYielding } from '@cluster/scheduler/internal'
 import type { Action } from '../actions.ts'

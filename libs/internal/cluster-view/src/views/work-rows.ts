@@ -1,7 +1,6 @@
 /** The rows of the overview for work in progress, which is no problem. */
 import type { ApplicationStatus } from '@cluster/fleet-api/browser'
-import { instancesOf } from '@cluster/fleet-ops'
-import { countReady, joinTruncated } from '@cluster/fleet-ops/internal/text'
+import { countReady, instancesOf, joinTruncated } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import type { Cluster } from '../cluster.ts'
 import { rebootStages, rebootText } from '../reboot-text.ts'

@@ -2,14 +2,15 @@
 import type { WhatIfQuestion } from '@cluster/fleet-api'
 import {
   type ClusterMirror,
+  describeReasonGroup,
+  newMachineChange,
+  parseQuestions,
   planQuestions,
   predict,
   toClusterMirror,
   toFleetSnapshot,
   type WhatIfScenario,
-} from '@cluster/fleet-ops'
-import { newMachineChange } from '@cluster/fleet-ops/internal'
-import { describeReasonGroup, parseQuestions } from '@cluster/fleet-ops/internal/text'
+} from '@cluster/fleet-ops/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import { describeApplications } from './application-status.ts'
 import type { RouteHandler } from './context.ts'

@@ -1,5 +1,5 @@
 /** Checks that a machine has the address with which it has joined, and that names keep to the network of that address. */
-import { joinTruncated } from '@cluster/fleet-ops/internal/text'
+import { joinTruncated } from '@cluster/fleet-ops/internal'
 import { type HostCheckResult, type HostProbe, type JoinedNetwork, resultsAbout } from './host-probe.ts'
 
 const address = resultsAbout('address')

@@ -3,7 +3,7 @@
 import { dirname } from 'node:path'
 import { isFleetApiError } from '@cluster/fleet-api/browser'
 import { defaultConfigFile } from '@cluster/fleet-api/internal'
-import { pluralize } from '@cluster/fleet-ops/internal/text'
+import { pluralize } from '@cluster/fleet-ops/internal'
 import { isClusterError } from '@cluster/prelude'
 import { parseSubnetEnv } from '@cluster/subnet'
 import { defaultSubnetFile, findBridgeOutsideSubnet } from '@cluster/subnet/internal'

@@ -1,7 +1,7 @@
 /** Checks what `fleetctl names setup` has set up: the name server, and the way to it from the machine and its containers. */
 import { nameServerName, parseNameServers, resolvConfPath, upstreamConfPath } from '@cluster/dns/internal/host'
 import { clusterDomain, nameServerAddress, zoneFilePath } from '@cluster/dns/internal/zone'
-import { pluralize } from '@cluster/fleet-ops/internal/text'
+import { pluralize } from '@cluster/fleet-ops/internal'
 import { type HostCheckResult, type HostProbe, resultsAbout } from './host-probe.ts'
 
 const setUp = 'fleetctl names setup'

@@ -1,6 +1,6 @@
 /**
- * The local disk, for Node: unit files, directories of applications, and container images. The other entries of this
- * package import no `node:` module.
+ * The part of `./internal` that needs Node: unit files, directories of applications, container images, and the settings
+ * of a connection. It is separate because the console bundles `./internal` for a browser. This entry is not published.
  * @packageDocumentation
  */
 
