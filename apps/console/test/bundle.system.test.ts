@@ -1,5 +1,5 @@
 import { gzipSync } from 'node:zlib'
-import { createTestCluster } from '@cluster/testing'
+import { createTestCluster } from '@cluster/testing/internal'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { buildApp, chromiumPath, serveFiles, setUpChromium, visit } from './playground-harness.ts'
 

@@ -1,5 +1,5 @@
 /** An image in the directory of an application, against the real leader and agents. */
-import { createTestCluster } from '@cluster/testing'
+import { createTestCluster } from '@cluster/testing/internal'
 import { createOciImage } from '@cluster/testing/support/oci-image'
 import { expect, it, onTestFinished } from 'vitest'
 import { advance, fleetctlIn, worldAround } from './world.ts'

@@ -1,5 +1,5 @@
 /** A cluster with the application `shop`, whose database has `Backup=`. */
-import { createTestCluster, type TestClusterOptions } from '@cluster/testing'
+import { createTestCluster, type TestClusterOptions } from '@cluster/testing/internal'
 import { expect, onTestFinished } from 'vitest'
 import { advance, fleetctlIn, machines, worldAround } from './world.ts'
 

@@ -1,7 +1,7 @@
 /** A cluster with a store that needs its quorum, and its four clients: fleetctl, the raw API, the SDK and the console. */
 import { openSession, type QueryOf, type ValueOf, type ViewName } from '@cluster/cluster-view'
 import { createFleetOps } from '@cluster/fleet-ops/internal'
-import { createTestCluster, testMachineId } from '@cluster/testing'
+import { createTestCluster, testMachineId } from '@cluster/testing/internal'
 import { expect, vi } from 'vitest'
 import { fleetctlIn, worldAround } from './world.ts'
 

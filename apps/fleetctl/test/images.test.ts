@@ -1,5 +1,5 @@
 /** Digests and logins of images, as an operator types them. The first machine is the member, and the others are agents. */
-import { testMachineId } from '@cluster/testing'
+import { testMachineId } from '@cluster/testing/internal'
 import { createStreamCluster } from '@cluster/testing/support/stream-cluster'
 import type { TagResolution } from '@cluster/unit-manager'
 import { describe, expect, it, onTestFinished } from 'vitest'

@@ -1,6 +1,6 @@
 /** fleetctl against three real daemons in this process: the real API over TCP, the engine and agents, in virtual time. */
 import { type HttpListener, serve } from '@cluster/http'
-import { createTestCluster, type TestCluster } from '@cluster/testing'
+import { createTestCluster, type TestCluster } from '@cluster/testing/internal'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { openFleetClient } from '../src/open-fleet.ts'
 import { createComputer, fleetctlWith } from './run-fleetctl.ts'

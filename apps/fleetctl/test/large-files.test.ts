@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openDirectory } from '@cluster/fleet-ops/internal/node'
-import { testMachineId } from '@cluster/testing'
+import { testMachineId } from '@cluster/testing/internal'
 import { expect, it, onTestFinished } from 'vitest'
 import { openFaultyCluster } from './faulty-cluster.ts'
 

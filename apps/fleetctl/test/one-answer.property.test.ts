@@ -2,7 +2,7 @@
 import type { WhatIfResult } from '@cluster/fleet-api'
 import type { HeldMove, PredictedMove, Question } from '@cluster/fleet-ops/internal'
 import { renderQuestions } from '@cluster/fleet-ops/internal'
-import { testMachineId } from '@cluster/testing'
+import { testMachineId } from '@cluster/testing/internal'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { assert, expect, it } from 'vitest'

@@ -1,5 +1,5 @@
 /** `fleetctl reboot` on a cluster in this process. tools/lab/e2e-install/reboots.e2e.test.ts runs it on real machines. */
-import { testMachineId } from '@cluster/testing'
+import { testMachineId } from '@cluster/testing/internal'
 import { createApiRequest } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 import { type FaultyCluster, openFaultyCluster } from './faulty-cluster.ts'

@@ -14,7 +14,7 @@ import {
 } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
 import { createHandle } from '@cluster/prelude'
-import { createTestCluster } from '@cluster/testing'
+import { createTestCluster } from '@cluster/testing/internal'
 import { onTestFinished } from 'vitest'
 import { openFleetClient } from '../src/open-fleet.ts'
 import { createComputer, type FleetctlOptions, fleetctlWith } from './run-fleetctl.ts'

@@ -5,16 +5,16 @@ import { removeMachineRecords } from '@cluster/fleet/internal'
 import type { FleetSecrets } from '@cluster/fleet-api'
 import type { Kv } from '@cluster/kv'
 import { buildRevision, createSourceTree } from '@cluster/rollout'
+import type { ModelKv } from '@cluster/testing'
 import {
   createFakeAgeCipher,
   createTestCluster,
   createTestMachine,
   fakeAgeKey,
-  type ModelKv,
   type TestClusterOptions,
   type TestMachine,
   type TestMachineOptions,
-} from '@cluster/testing'
+} from '@cluster/testing/internal'
 import { createApiRequest, readApiResponse } from '@cluster/testing/support/api-cluster'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { fleetctlIn, worldAround } from './world.ts'

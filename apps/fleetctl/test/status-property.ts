@@ -2,7 +2,7 @@
  * Injects random faults into a cluster, and compares `fleetctl status` with what the fake machines really do. The oracle
  * never reads the registry.
  */
-import { testMachineId } from '@cluster/testing'
+import { testMachineId } from '@cluster/testing/internal'
 import fc from 'fast-check'
 import { expect } from 'vitest'
 import { type FaultyCluster, openFaultyCluster } from './faulty-cluster.ts'

@@ -8,7 +8,7 @@ import { connectEtcd } from '@cluster/kv-client'
 import { openStore } from '@cluster/kv-server'
 import { createAuthority, createKey, issueCertificate, tlsOptionsOf } from '@cluster/pki'
 import { systemClock } from '@cluster/prelude/system'
-import { testMachineId } from '@cluster/testing'
+import { testMachineId } from '@cluster/testing/internal'
 import { createAgentAuthorizer } from '@cluster/trust'
 
 export const [fleet, overlay] = ['/_coreos.com/fleet', '/coreos.com/network']

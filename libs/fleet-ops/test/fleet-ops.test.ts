@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { chooseUnit, createFleetOps, type FleetOpsEvent, watchClusterChanges } from '@cluster/fleet-ops/internal'
 import { openDirectory } from '@cluster/fleet-ops/internal/node'
-import { createTestCluster } from '@cluster/testing'
+import { createTestCluster } from '@cluster/testing/internal'
 import { hashOptions } from '@cluster/unit-file'
 import { describe, expect, it, onTestFinished } from 'vitest'
 

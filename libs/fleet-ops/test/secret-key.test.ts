@@ -1,6 +1,6 @@
 import { FleetApiError } from '@cluster/fleet-api'
 import { runOperation, waitForReencryption } from '@cluster/fleet-ops/internal'
-import { createTestCluster } from '@cluster/testing'
+import { createTestCluster } from '@cluster/testing/internal'
 import { expect, it } from 'vitest'
 
 const outage = new FleetApiError('fleet-api/unreachable', 'fleetd does not answer')

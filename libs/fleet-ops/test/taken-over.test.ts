@@ -1,7 +1,7 @@
 /** A unit whose text fleet 1.0 has stored with blanks around a value. Its stored hash is not that of its options. */
 import { createHash } from 'node:crypto'
 import { createFleetOps } from '@cluster/fleet-ops/internal'
-import { createTestCluster } from '@cluster/testing'
+import { createTestCluster } from '@cluster/testing/internal'
 import { expect, it, onTestFinished } from 'vitest'
 
 const storedText = '[Service]\nExecStart=  /bin/web \n'

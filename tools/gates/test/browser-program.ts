@@ -7,7 +7,7 @@ import { createStore } from '@cluster/kv-store/v2'
 import { byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
 import { firstSnapshot, Raft } from '@cluster/raft'
 import { explain, planCluster, unitFromText } from '@cluster/scheduler'
-import { createManualClock, createModelKv, createTestCluster } from '@cluster/testing'
+import { createManualClock, createModelKv, createTestCluster } from '@cluster/testing/internal'
 import { hashOptions, parseUnitFile, renderUnitFile } from '@cluster/unit-file'
 import { decodeBytes, readOptions } from '@cluster/unit-file/internal'
 

@@ -1,5 +1,5 @@
 import { FleetApiError } from '@cluster/fleet-api'
-import { createTestCluster } from '@cluster/testing'
+import { createTestCluster } from '@cluster/testing/internal'
 import { expect, it } from 'vitest'
 import { stageSecrets } from './secret-values.ts'
 

@@ -1,5 +1,5 @@
 import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
-import { createTestCluster, type TestClusterOptions } from '@cluster/testing'
+import { createTestCluster, type TestClusterOptions } from '@cluster/testing/internal'
 import { expect, it } from 'vitest'
 import { createFollower } from './follow.ts'
 

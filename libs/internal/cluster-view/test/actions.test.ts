@@ -1,6 +1,6 @@
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { valueOr } from '@cluster/prelude/internal'
-import type { TestClusterOptions } from '@cluster/testing'
+import type { TestClusterOptions } from '@cluster/testing/internal'
 import { hashOptions } from '@cluster/unit-file'
 import { readOptions } from '@cluster/unit-file/internal'
 import { expect, it } from 'vitest'

@@ -1,6 +1,6 @@
 import { type ClusterProblem, problemKinds, readClusterStatus } from '@cluster/fleet-ops/internal'
 import { defaultPolicy } from '@cluster/scheduler'
-import { testMachineId } from '@cluster/testing'
+import { testMachineId } from '@cluster/testing/internal'
 import { describe, expect, it } from 'vitest'
 import { type Cluster, createClusterReader } from '../src/cluster.ts'
 import { parseLabelAction } from '../src/label-action.ts'

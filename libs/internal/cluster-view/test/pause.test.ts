@@ -1,5 +1,5 @@
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
-import { createTestCluster } from '@cluster/testing'
+import { createTestCluster } from '@cluster/testing/internal'
 import { expect, it } from 'vitest'
 import { openSession } from '../src/session.ts'
 

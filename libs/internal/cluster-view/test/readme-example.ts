@@ -1,5 +1,5 @@
 import { openSession } from '@cluster/cluster-view'
-import { createTestCluster } from '@cluster/testing'
+import { createTestCluster } from '@cluster/testing/internal'
 
 const cluster = await createTestCluster({ machines: 3 })
 await cluster.client.putUnit('web.service', { text: '[Service]\nExecStart=/usr/bin/web\n', targetState: 'launched' })

@@ -1,5 +1,5 @@
 /** A session on a cluster in virtual time. */
-import { createTestCluster, type TestCluster, type TestClusterOptions } from '@cluster/testing'
+import { createTestCluster, type TestCluster, type TestClusterOptions } from '@cluster/testing/internal'
 import { openSession } from '../src/session.ts'
 import type { QueryOf, ValueOf, ViewName } from '../src/views.ts'
 

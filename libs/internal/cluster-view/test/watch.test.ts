@@ -1,7 +1,7 @@
 /** The watch with details from end to end: what fleetd sends, and what a replica makes of it. */
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { readClusterFacts } from '@cluster/fleet-ops/internal'
-import { createTestCluster, type TestCluster } from '@cluster/testing'
+import { createTestCluster, type TestCluster } from '@cluster/testing/internal'
 import { assert, expect, it } from 'vitest'
 import { createFollower } from '../src/follow.ts'
 

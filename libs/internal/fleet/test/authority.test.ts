@@ -3,7 +3,7 @@ import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import type { AuditEntry, AuthorityPort } from '@cluster/fleet'
 import type { FleetStoreMember } from '@cluster/fleet-api'
-import { createTestCluster, testMachineId } from '@cluster/testing'
+import { createTestCluster, testMachineId } from '@cluster/testing/internal'
 import { storeMember } from '@cluster/testing/support/api-cluster'
 import { expect, it, onTestFinished } from 'vitest'
 

@@ -1,5 +1,5 @@
 /** Two machines with one ID: the cluster learns of it, and the one that is kept out does no harm. */
-import { createTestCluster, createTestMachine, type TestCluster } from '@cluster/testing'
+import { createTestCluster, createTestMachine, type TestCluster } from '@cluster/testing/internal'
 import { machineIdAt, sleepServiceText } from '@cluster/testing/support/api-cluster'
 import { expect, it, onTestFinished } from 'vitest'
 

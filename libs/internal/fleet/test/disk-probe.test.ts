@@ -1,6 +1,6 @@
 /** Decisions that count on the store's members, while one of them has a disk that hangs and nothing is written. */
 import type { FleetStoreMember } from '@cluster/fleet-api'
-import { testMachineId } from '@cluster/testing'
+import { testMachineId } from '@cluster/testing/internal'
 import { storeMember } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 import { createRebootWorld } from './reboot-world.ts'

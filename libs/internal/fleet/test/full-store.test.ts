@@ -1,7 +1,7 @@
 /** A store without room refuses writes, but still renews leased keys and deletes keys. */
 import { KvError } from '@cluster/kv'
 import { asStoreFull } from '@cluster/kv/internal'
-import { createTestCluster } from '@cluster/testing'
+import { createTestCluster } from '@cluster/testing/internal'
 import { sleepServiceText } from '@cluster/testing/support/api-cluster'
 import { expect, it, onTestFinished } from 'vitest'
 

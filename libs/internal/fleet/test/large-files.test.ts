@@ -6,7 +6,7 @@ import { createFleetClient, createInProcessTransport, type FleetTransport } from
 import { commitRevision, createFleetOps, type UploadProgress } from '@cluster/fleet-ops/internal'
 import { ok } from '@cluster/prelude'
 import { buildRevision, createSourceTree } from '@cluster/rollout'
-import { createTestCluster, type TestClusterOptions, testMachineId } from '@cluster/testing'
+import { createTestCluster, type TestClusterOptions, testMachineId } from '@cluster/testing/internal'
 import { createOciImage } from '@cluster/testing/support/oci-image'
 import { describe, expect, it } from 'vitest'
 import { createKeyspace, createRegistry } from '../src/index.ts'

@@ -1,5 +1,6 @@
 import { KvError } from '@cluster/kv'
-import { createFakeSystemd, createManualClock, createModelKv, startTestDaemon, testMachineId } from '@cluster/testing'
+import { createManualClock, createModelKv } from '@cluster/testing'
+import { createFakeSystemd, startTestDaemon, testMachineId } from '@cluster/testing/internal'
 import { createApiRequest, parseUnitOptions, sleepServiceText } from '@cluster/testing/support/api-cluster'
 import { expect, it, onTestFinished } from 'vitest'
 import { createKeyspace } from '../src/index.ts'

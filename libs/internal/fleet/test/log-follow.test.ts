@@ -1,4 +1,4 @@
-import { createTestCluster } from '@cluster/testing'
+import { createTestCluster } from '@cluster/testing/internal'
 import type { JournalEntry } from '@cluster/unit-manager'
 import { expect, it } from 'vitest'
 import type { ReadLog } from '../src/remote-logs.ts'

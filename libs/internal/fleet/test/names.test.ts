@@ -1,6 +1,7 @@
 /** Names on whole clusters: what the leader decides, and what every machine has in its zone file. */
 import type { Zone } from '@cluster/dns/internal/zone'
-import { createModelKv, type TestCluster, type TestClusterOptions } from '@cluster/testing'
+import { createModelKv } from '@cluster/testing'
+import type { TestCluster, TestClusterOptions } from '@cluster/testing/internal'
 import { expect, it } from 'vitest'
 import { createWorld, keyspace, service, web } from './rollout-world.ts'
 

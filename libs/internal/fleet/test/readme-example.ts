@@ -1,6 +1,7 @@
 import { createFleet, createKeyspace, createRegistry } from '@cluster/fleet'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
-import { createFakeSystemd, createManualClock, createModelKv } from '@cluster/testing'
+import { createManualClock, createModelKv } from '@cluster/testing'
+import { createFakeSystemd } from '@cluster/testing/internal'
 import { hashOptions, renderOptions } from '@cluster/unit-file'
 
 // Two machines over one store, in one process and in virtual time.

@@ -1,7 +1,7 @@
 /** A test cluster whose first machines are members of the store, with helpers for the reboot queue. */
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import type { Wait } from '@cluster/rollout'
-import { type TestClusterOptions, testMachineId } from '@cluster/testing'
+import { type TestClusterOptions, testMachineId } from '@cluster/testing/internal'
 import { createApiRequest, readApiResponse, storeMember } from '@cluster/testing/support/api-cluster'
 import type { FleetConfig } from '../src/index.ts'
 import { createWorld, service, type World } from './rollout-world.ts'

@@ -1,5 +1,5 @@
 /** What an agent reports about a unit that systemd keeps restarting. */
-import { createTestCluster } from '@cluster/testing'
+import { createTestCluster } from '@cluster/testing/internal'
 import { expect, it } from 'vitest'
 import { nextRestartHistory, type RestartHistory, restartLoopReason } from '../src/agent/restart-loops.ts'
 

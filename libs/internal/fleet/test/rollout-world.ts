@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { isUnitReady } from '@cluster/fleet-api'
 import { type Application, groupOf, type Revision, type RevisionGroup } from '@cluster/rollout'
-import { createTestCluster, type TestClusterOptions } from '@cluster/testing'
+import { createTestCluster, type TestClusterOptions } from '@cluster/testing/internal'
 import { createKeyspace, createRegistry } from '../src/index.ts'
 
 export const keyspace = createKeyspace()

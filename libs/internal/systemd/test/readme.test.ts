@@ -1,4 +1,4 @@
-import { createFakeSystemd } from '@cluster/testing'
+import { createFakeSystemd } from '@cluster/testing/internal'
 import { expectReadmeExample } from '@cluster/testing/support/readme-example'
 import { it, vi } from 'vitest'
 

@@ -1,4 +1,4 @@
-import { createFakeSystemd } from '@cluster/testing'
+import { createFakeSystemd } from '@cluster/testing/internal'
 import { diagnose, loadableUnit } from '@cluster/unit-manager'
 
 const text = '[Service]\nExecStart=/nonexistent/web\n'

@@ -5,7 +5,7 @@ import type { Kv } from '@cluster/kv'
 import { type Clock, type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { createSerialQueue } from '@cluster/prelude/internal'
 import { allowManyListeners } from '@cluster/prelude/system'
-import { createFakeSystemd, startTestDaemon, type TestDaemon } from '@cluster/testing'
+import { createFakeSystemd, startTestDaemon, type TestDaemon } from '@cluster/testing/internal'
 
 /** The members have the first indexes. */
 export const memberCount = 3

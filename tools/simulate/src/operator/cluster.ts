@@ -5,18 +5,16 @@ import type { FleetStoreMember } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { createHandle } from '@cluster/prelude'
 import { waitForPendingYields } from '@cluster/prelude/system'
+import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import {
   connectToMembers,
   createFakeSystemd,
-  createManualClock,
-  createModelKv,
   createTestMachine,
   type FakeSnapshot,
   type FakeSystemd,
-  type ModelKv,
   type TestMachine,
   testMachineId,
-} from '@cluster/testing'
+} from '@cluster/testing/internal'
 import { isListening, type ObservedMachine, type Process } from '../oracle/observation.ts'
 import { type BackupHost, spawnBackup } from './backup-program.ts'
 import { interceptWrite } from './intercept-write.ts'

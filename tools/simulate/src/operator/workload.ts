@@ -1,7 +1,7 @@
 /** The simulated program: a server, a database or a job, depending on its flags and its unit. */
 import type { Clock } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
-import type { FakeProcess, FakeProcessRequest } from '@cluster/testing'
+import type { FakeProcess, FakeProcessRequest } from '@cluster/testing/internal'
 import type { DataDirectory, Process, ProcessEvent, WorkloadFlags } from '../oracle/observation.ts'
 import { parseSettings } from './script.ts'
 import { programPath, readSetting } from './unit-files.ts'

@@ -1,6 +1,6 @@
 /** All that the oracle may see: the simulated machines, and the commands with their output. It has no store. */
 import type { Session } from '@cluster/cluster-view'
-import type { FakeSnapshot, FakeSystemd, TestMachine } from '@cluster/testing'
+import type { FakeSnapshot, FakeSystemd, TestMachine } from '@cluster/testing/internal'
 import type { MachineFault, Settings } from '../operator/script.ts'
 import { readSetting, stemOf } from '../operator/unit-files.ts'
 import type { Failure, PromiseName } from './promises.ts'

@@ -1,5 +1,5 @@
 /** Which data the operator has asked for with `data restore` and `apply --restore`. A part of the promise `data`. */
-import type { FakeSnapshot } from '@cluster/testing'
+import type { FakeSnapshot } from '@cluster/testing/internal'
 import {
   type Command,
   commandsSince,

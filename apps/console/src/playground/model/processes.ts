@@ -5,7 +5,7 @@
 import type { FleetOptions } from '@cluster/fleet'
 import type { Clock } from '@cluster/prelude'
 import { createChannel, getOrCreate } from '@cluster/prelude/internal'
-import type { FakeSystemd, HealthScript } from '@cluster/testing'
+import type { FakeSystemd, HealthScript } from '@cluster/testing/internal'
 import { type JournalEntry, SystemdError } from '@cluster/unit-manager'
 import { simulateUsage } from './usage.ts'
 

@@ -1,6 +1,6 @@
 /** What the programs of the playground use: a share of what they have reserved, which swings with time. */
 
-import type { FakeSystemd } from '@cluster/testing'
+import type { FakeSystemd } from '@cluster/testing/internal'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import type { MachineUsage, UnitUsage } from '@cluster/unit-manager'
 

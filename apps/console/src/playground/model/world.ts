@@ -9,13 +9,14 @@ import { getOrCreate } from '@cluster/prelude/internal'
 import { waitForPendingYields } from '@cluster/prelude/system'
 import { sha256Hex } from '@cluster/rollout/internal'
 import {
+  advanceUntilSettled,
   createFakeSystemd,
   createManualClock,
   createModelKv,
   createTestMachine,
+  runEventLoopTurns,
   type TestMachine,
-} from '@cluster/testing'
-import { advanceUntilSettled, runEventLoopTurns } from '@cluster/testing/internal'
+} from '@cluster/testing/internal'
 import { createProcesses, type Processes } from './processes.ts'
 
 export type HostSpec = {

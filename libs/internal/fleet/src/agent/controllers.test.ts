@@ -1,5 +1,7 @@
 /** What the controllers of one machine ask of its unit manager and its host, and when. */
-import { createFakeSystemd, createManualClock, createModelKv, startTestDaemon } from '@cluster/testing'
+
+import { createManualClock, createModelKv } from '@cluster/testing'
+import { createFakeSystemd, startTestDaemon } from '@cluster/testing/internal'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { unitKeys } from '../../test/secret-views.ts'
 import type { FleetConfig } from '../controller.ts'

@@ -1,4 +1,5 @@
-import { createModelKv, fakeAgeKey } from '@cluster/testing'
+import { createModelKv } from '@cluster/testing'
+import { fakeAgeKey } from '@cluster/testing/internal'
 import { expect, it } from 'vitest'
 import { createKeyspace } from './keyspace.ts'
 import { createSecretStore, type SecretStore } from './secret-store.ts'

@@ -1,4 +1,5 @@
-import { createFakeAgeCipher, createModelKv, fakeAgeKey } from '@cluster/testing'
+import { createModelKv } from '@cluster/testing'
+import { createFakeAgeCipher, fakeAgeKey } from '@cluster/testing/internal'
 import { expect, it } from 'vitest'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createSecretStore } from '../registry/secret-store.ts'
