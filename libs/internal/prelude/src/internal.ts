@@ -2,6 +2,7 @@
  * For the other packages of this repository. These names may change in any release.
  * @packageDocumentation
  */
+export { type ArgumentRule, argumentRules, createArgumentChecker } from './argument-checker.ts'
 export { assert } from './assert.ts'
 export { utf8SequenceLength } from './byte-string.ts'
 export { type Channel, createChannel } from './channel.ts'
