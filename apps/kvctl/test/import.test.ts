@@ -6,7 +6,7 @@ import { readEtcdDirectory, restoreSnapshot, writeEtcdSnapshot } from '@cluster/
 import { createStore } from '@cluster/kv-store/v2'
 import { createMvccStore } from '@cluster/kv-store/v3'
 import { decodeUtf8ByteString } from '@cluster/prelude'
-import { decodeSnapshotMetadata } from '@cluster/replica/internal/formats'
+import { decodeSnapshotMetadata } from '@cluster/replica/internal'
 import { openSnapshots } from '@cluster/wal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { inspectDataDirectory } from '../src/data-directory.ts'

@@ -10,7 +10,7 @@ import {
   type ProposalFailure,
   refoundedAdvice,
   rejectedByPeersError,
-} from '@cluster/replica/internal/parts'
+} from '@cluster/replica/internal'
 import { fromReplicaError, KvServerError } from './errors.ts'
 import type { ClusterJoinInfo } from './join-cluster.ts'
 import {

@@ -3,7 +3,7 @@
 import { createStore, type StoreCommand } from '@cluster/kv-store/v2'
 import { createMvccStore } from '@cluster/kv-store/v3'
 import { messageOf } from '@cluster/prelude/internal'
-import { entryHeaderBytes, entryKind, readProposalTimeMs } from '@cluster/replica/internal/formats'
+import { entryHeaderBytes, entryKind, readProposalTimeMs } from '@cluster/replica/internal'
 import { type InspectedSnapshot, type LogEntry, type LogFinding, type LogInspection, openSnapshots } from '@cluster/wal'
 import { entryToMemberCommands } from './replica/membership-store.ts'
 import { applyCommand, createCommandCodec, createStoresRestorer } from './replica/store-machine.ts'

@@ -48,7 +48,7 @@ import {
 } from '@cluster/kv-store/v2'
 import { type ByteString, byteStringOf, decodeUtf8ByteString, err, ok, type Result } from '@cluster/prelude'
 import { assert, createSerialQueue } from '@cluster/prelude/internal'
-import type { ProposalFailure } from '@cluster/replica/internal/parts'
+import type { ProposalFailure } from '@cluster/replica/internal'
 import { copySubstring } from './buffer-latin1.ts'
 import { deleteCommand, deleteTreeCommand } from './replica/commands.ts'
 import type { Replica } from './replica/replica.ts'

@@ -4,7 +4,7 @@
  * @packageDocumentation
  */
 
-export type { ReplicaStatus, SnapshotLimits } from '@cluster/replica/internal/parts'
+export type { ReplicaStatus, SnapshotLimits } from '@cluster/replica/internal'
 export type { ClientAccessFilter } from './auth/gate.ts'
 export type { MemberSettings } from './bootstrap.ts'
 export {

@@ -2,7 +2,7 @@
  * For the other packages of this repository. These names may change in any release.
  * @packageDocumentation
  */
-export { applySnapshotLimitDefaults, defaultTiming, proposalTimeoutMsFor } from '@cluster/replica/internal/parts'
+export { applySnapshotLimitDefaults, defaultTiming, proposalTimeoutMsFor } from '@cluster/replica/internal'
 export { deriveMemberAndClusterId } from './bootstrap.ts'
 export { defaultMember, etcdVersion } from './defaults.ts'
 export { hasRaftLog } from './discovery/cluster-files.ts'

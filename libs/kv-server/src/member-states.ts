@@ -1,6 +1,6 @@
 /** Reads the state of each member from its peer port (docs/formats/peer.md). */
 import { type HttpClient, readText } from '@cluster/http'
-import { type MemberStatus, parseMemberStatus } from '@cluster/replica/internal/parts'
+import { type MemberStatus, parseMemberStatus } from '@cluster/replica/internal'
 
 /** A member of the store's cluster, as the members API lists it. */
 export type ListedMember = {

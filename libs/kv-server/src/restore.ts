@@ -10,7 +10,7 @@ import {
   encodeSnapshotMetadata,
   initialConfiguration,
   randomLogIncarnationId,
-} from '@cluster/replica/internal/formats'
+} from '@cluster/replica/internal'
 import { type Log, type LogIdentity, openLog, openSnapshots, type Snapshots } from '@cluster/wal'
 import { deriveInitialMembers, deriveMemberAndClusterId, type MemberSettings } from './bootstrap.ts'
 import type { StoreDump } from './dump.ts'

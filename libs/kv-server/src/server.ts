@@ -47,7 +47,7 @@ import {
   type SnapshotLimits,
   systemTimers,
   type WritePipeline,
-} from '@cluster/replica/internal/parts'
+} from '@cluster/replica/internal'
 import { openSnapshots } from '@cluster/wal'
 import { createAuthorizer } from './auth/authorizer.ts'
 import { createBlockingHasher } from './auth/bcrypt-hasher.ts'

@@ -1,5 +1,5 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
-import { openSocketTransport, type PeerMessage, type SocketTransport } from '@cluster/replica/internal/parts'
+import { openSocketTransport, type PeerMessage, type SocketTransport } from '@cluster/replica/internal'
 import { dropAllUnsyncedWrites, type MemoryDisk } from '@cluster/testing/memory-disk'
 import { describe, expect, it, vi } from 'vitest'
 import { createAuthRecords } from '../src/auth/records.ts'

@@ -1,6 +1,6 @@
 /** Every row of docs/rules/etcd-v2.md §1.3 to §1.6, §1.9 and §1.10 that the API decides, over a store in memory. */
 
-import type { ProposalFailure } from '@cluster/replica/internal/parts'
+import type { ProposalFailure } from '@cluster/replica/internal'
 import { describe, expect, it } from 'vitest'
 import { serverLimits } from '../src/limits.ts'
 import { createTestApi } from './test-api.ts'

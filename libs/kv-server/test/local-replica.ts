@@ -8,7 +8,7 @@ import {
   type ProposalCancellation,
   type SnapshotLimits,
   type Timers,
-} from '@cluster/replica/internal/parts'
+} from '@cluster/replica/internal'
 import { type Disk, openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
 import type { ProposalResult } from '../src/replica/replica.ts'
 import { type RunningReplica, startStoreReplica } from '../src/replica/store-replica.ts'

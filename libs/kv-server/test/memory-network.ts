@@ -1,5 +1,5 @@
 /** A network in memory between members: in order, and without loss as long as the test cuts nothing. */
-import type { PeerMessage, PeerTransport } from '@cluster/replica/internal/parts'
+import type { PeerMessage, PeerTransport } from '@cluster/replica/internal'
 
 export interface MemoryNetwork {
   /** The end of one member. A new one replaces the old: the process was started again. */

@@ -10,7 +10,7 @@ import {
   type ReplicaStatus,
   type SettledProposal,
   systemTimers,
-} from '@cluster/replica/internal/parts'
+} from '@cluster/replica/internal'
 import { NotCommittedError } from '../src/replica/commit.ts'
 import { createMembershipStore } from '../src/replica/membership-store.ts'
 import { createMvccReplica } from '../src/replica/mvcc-replica.ts'

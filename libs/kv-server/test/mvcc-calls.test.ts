@@ -2,7 +2,7 @@
 import { createStore } from '@cluster/kv-store/v2'
 import { createMvccStore, growthBytesOf, type MvccCommand, type Operation } from '@cluster/kv-store/v3'
 import { silentLogger } from '@cluster/prelude'
-import type { ProposalCancellation, ProposalFailure } from '@cluster/replica/internal/parts'
+import type { ProposalCancellation, ProposalFailure } from '@cluster/replica/internal'
 import { describe, expect, it } from 'vitest'
 import { setCommand } from '../src/replica/commands.ts'
 import { createMvccReplica, type MvccReplicaOptions } from '../src/replica/mvcc-replica.ts'

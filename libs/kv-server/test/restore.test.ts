@@ -2,7 +2,7 @@
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { decodeSnapshotMetadata } from '@cluster/replica/internal/formats'
+import { decodeSnapshotMetadata } from '@cluster/replica/internal'
 import { createMemoryDisk } from '@cluster/testing/memory-disk'
 import { inspectLog, openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
 import { expect, it, onTestFinished } from 'vitest'

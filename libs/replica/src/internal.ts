@@ -1,6 +1,6 @@
 /**
- * The parts that `openReplica` is made of. They are for programs that keep the list of members in their own state or encode
- * commands without a copy, and for simulations that bring their own disk, network and time.
+ * For the other packages of this repository: the parts that `openReplica` is made of, and the formats of log entries and
+ * snapshot metadata. These names may change in any release.
  * @packageDocumentation
  */
 
@@ -9,12 +9,20 @@ export type { ReplicaOptions, RunningReplica } from './apply/replica-options.ts'
 export { applySnapshotLimitDefaults, type SnapshotLimits } from './apply/replica-options.ts'
 export { emptyFollowerMetrics, type FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 export { defaultTiming, type ElectionTiming, proposalTimeoutMsFor } from './consensus/timing.ts'
+export {
+  decodeSnapshotMetadata,
+  encodeSnapshotMetadata,
+  entryHeaderBytes,
+  entryKind,
+  readProposalTimeMs,
+} from './entry.ts'
 export { foreignDataDirectoryError, rejectedByPeersError } from './errors.ts'
 export { createForceNewClusterMarker } from './force-marker.ts'
-export { encodeInitialMembers, type InitialMember } from './founding.ts'
+export { decodeInitialMembers, encodeInitialMembers, type InitialMember, initialConfiguration } from './founding.ts'
 export { randomLogIncarnationId } from './incarnation.ts'
 export type { Lease, LeasePort, LeaseTerms } from './lease.ts'
 export type { LoggedMembershipChange, MembershipChange, MembershipStore } from './member-changes.ts'
+export { decodeMembershipChange } from './member-changes.ts'
 export { type ChangeRefusalReason, checkMembershipChange, MemberChangeError } from './membership-rules.ts'
 export { refoundedAdvice } from './problems.ts'
 export type {

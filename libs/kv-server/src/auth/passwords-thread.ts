@@ -2,7 +2,7 @@
 
 import type { Worker } from 'node:worker_threads'
 import { createHandle, type Handle } from '@cluster/prelude'
-import { systemTimers, type Timers } from '@cluster/replica/internal/parts'
+import { systemTimers, type Timers } from '@cluster/replica/internal'
 import { KvServerError } from '../errors.ts'
 import type { PasswordHasher } from './passwords.ts'
 import type { PasswordTask, PasswordTaskResult } from './passwords-worker.ts'

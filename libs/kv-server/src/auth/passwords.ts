@@ -9,7 +9,7 @@
 import { hash as digestOf } from 'node:crypto'
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
-import { systemTimers, type Timers } from '@cluster/replica/internal/parts'
+import { systemTimers, type Timers } from '@cluster/replica/internal'
 import { createPasswordCheckQueue } from './password-check-queue.ts'
 import { createAuthFailureThrottle } from './refusal-queue.ts'
 

@@ -3,7 +3,7 @@
  * retries after each response. The limit keeps its share of the event loop small, however many connections it has: Node
  * accepts one new connection per event loop turn, so too many guesses would delay other clients for seconds.
  */
-import type { Timers } from '@cluster/replica/internal/parts'
+import type { Timers } from '@cluster/replica/internal'
 
 const perTurn = 16
 const pauseMs = 16

@@ -5,7 +5,7 @@
 import { cleanGoPath } from '@cluster/go-text'
 import type { ExchangeHandler } from '@cluster/http'
 import { type ByteString, type Meter, silentMeter } from '@cluster/prelude'
-import { systemTimers, type Timers } from '@cluster/replica/internal/parts'
+import { systemTimers, type Timers } from '@cluster/replica/internal'
 import { type ClientAccessFilter, createStoreReader } from '../auth/gate.ts'
 import { createDiscoveryTokenHandler } from '../discovery/new-token.ts'
 import type { Replica } from '../replica/replica.ts'

@@ -1,5 +1,5 @@
 /** `/livez` and `/readyz`, with etcd's checks and texts: `?verbose`, `?exclude=CHECK`, and a path for each check. */
-import type { Timers } from '@cluster/replica/internal/parts'
+import type { Timers } from '@cluster/replica/internal'
 import type { Replica } from '../replica/replica.ts'
 import type { RouteHandler } from './api-ports.ts'
 import { respondPlainError } from './plain-answers.ts'

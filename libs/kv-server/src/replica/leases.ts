@@ -5,7 +5,7 @@
  */
 import { type KeyLease, leaseSecondsOf, type StorePath } from '@cluster/kv-store/v2'
 import type { LeaseId } from '@cluster/kv-store/v3'
-import type { Lease, LeaseTerms } from '@cluster/replica/internal/parts'
+import type { Lease, LeaseTerms } from '@cluster/replica/internal'
 import type { LoggedCommand, LoggedOutcome, Stores } from './stores.ts'
 
 /** A leased key with at most this TTL gets half of it from a new leader, so that an election does not delay a failover. */

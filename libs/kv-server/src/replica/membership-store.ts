@@ -2,8 +2,8 @@
 
 import type { Store, StoreCommand } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
-import { decodeInitialMembers, decodeMembershipChange, entryKind } from '@cluster/replica/internal/formats'
-import type { InitialMember, LoggedMembershipChange, MembershipStore } from '@cluster/replica/internal/parts'
+import type { InitialMember, LoggedMembershipChange, MembershipStore } from '@cluster/replica/internal'
+import { decodeInitialMembers, decodeMembershipChange, entryKind } from '@cluster/replica/internal'
 import { defaultMember } from '../defaults.ts'
 import {
   addMemberCommand,

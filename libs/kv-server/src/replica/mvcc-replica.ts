@@ -13,13 +13,7 @@ import {
   validateCommand,
 } from '@cluster/kv-store/v3'
 import type { Logger } from '@cluster/prelude'
-import type {
-  LeasePort,
-  ProposalCancellation,
-  ProposalFailure,
-  ReplicaPort,
-  Timers,
-} from '@cluster/replica/internal/parts'
+import type { LeasePort, ProposalCancellation, ProposalFailure, ReplicaPort, Timers } from '@cluster/replica/internal'
 import { serverLimits } from '../limits.ts'
 import { isRenewedInLog, mvccLeaseTerms } from './leases.ts'
 import type { Reclaimer } from './reclaimer.ts'

@@ -3,7 +3,7 @@
  * the applied index. It hides the WAL, Raft and the worker threads.
  */
 import type { Store, StoreCommand, StoreCommandResult } from '@cluster/kv-store/v2'
-import type { LeasePort, ReplicaPort, SettledProposal as SettledWith } from '@cluster/replica/internal/parts'
+import type { LeasePort, ReplicaPort, SettledProposal as SettledWith } from '@cluster/replica/internal'
 import type { MvccReplica } from './mvcc-replica.ts'
 
 /** The result of a proposal. One that timed out may still be applied, which is also what etcd's error 300 means. */

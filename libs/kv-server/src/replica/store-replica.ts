@@ -2,7 +2,7 @@
 import { createStore, type StoreCommand, type StoreCommandResult, type StoreOptions } from '@cluster/kv-store/v2'
 import { createMvccStore, type MvccStoreOptions } from '@cluster/kv-store/v3'
 import type { Latin1Codec } from '@cluster/prelude'
-import { type ReplicaOptions, type RunningReplica as Running, startReplica } from '@cluster/replica/internal/parts'
+import { type ReplicaOptions, type RunningReplica as Running, startReplica } from '@cluster/replica/internal'
 import { fromReplicaError } from '../errors.ts'
 import { serverLimits } from '../limits.ts'
 import { createMembershipStore } from './membership-store.ts'

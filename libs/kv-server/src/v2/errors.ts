@@ -3,7 +3,7 @@ import { escapeGoJson } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import type { StoreErrorCode } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
-import type { ProposalFailure } from '@cluster/replica/internal/parts'
+import type { ProposalFailure } from '@cluster/replica/internal'
 
 /** The error codes of the API layer rather than the store: invalid fields, missing permission, failed proposals. */
 export type ApiErrorCode = 110 | 201 | 202 | 203 | 209 | 210 | 211 | 212 | 300

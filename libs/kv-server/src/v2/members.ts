@@ -10,7 +10,7 @@ import {
   MemberChangeError,
   type MembershipChange,
   type MembershipChangeOptions,
-} from '@cluster/replica/internal/parts'
+} from '@cluster/replica/internal'
 import type { Authorizer, RouteHandler } from '../http/api-ports.ts'
 import { respondMethodNotAllowed, respondNoPermission } from '../http/plain-answers.ts'
 import { readBodyText } from '../http/request-body.ts'

@@ -5,7 +5,7 @@
  */
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
-import type { Timers } from '@cluster/replica/internal/parts'
+import type { Timers } from '@cluster/replica/internal'
 import { serverLimits } from '../limits.ts'
 import type { ChunkedResponseBody } from './listing-body.ts'
 

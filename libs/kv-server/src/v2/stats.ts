@@ -2,7 +2,7 @@
 import { escapeGoJson, renderGoDuration, renderGoTime } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import { type ByteString, byteStringOf } from '@cluster/prelude'
-import { emptyFollowerMetrics, type FollowerMetrics, type ReplicaStatus } from '@cluster/replica/internal/parts'
+import { emptyFollowerMetrics, type FollowerMetrics, type ReplicaStatus } from '@cluster/replica/internal'
 import { respondJson, respondJsonError } from '../http/plain-answers.ts'
 import type { Replica } from '../replica/replica.ts'
 

@@ -8,7 +8,7 @@
  */
 import type { Exchange, ResponseStream } from '@cluster/http'
 import type { StoreEvent, Watcher } from '@cluster/kv-store/v2'
-import type { Timers } from '@cluster/replica/internal/parts'
+import type { Timers } from '@cluster/replica/internal'
 import type { Replica } from '../replica/replica.ts'
 import { respondError } from './errors.ts'
 import { createEventJsonCache, type EventJsonCache } from './event-bodies.ts'

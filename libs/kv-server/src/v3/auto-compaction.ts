@@ -1,6 +1,6 @@
 /** Compacts the history without a client: etcd's `--auto-compaction-mode` and `--auto-compaction-retention`. */
 import type { Logger } from '@cluster/prelude'
-import type { Timers } from '@cluster/replica/internal/parts'
+import type { Timers } from '@cluster/replica/internal'
 import type { Replica } from '../replica/replica.ts'
 
 /** How much history to keep: that of a time, or a number of revisions. */

@@ -1,5 +1,5 @@
 import type { HttpPeer } from '@cluster/http'
-import { systemTimers } from '@cluster/replica/internal/parts'
+import { systemTimers } from '@cluster/replica/internal'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createCallQueue } from './call-queue.ts'

@@ -3,7 +3,7 @@ import { etcdError } from '@cluster/etcd-api'
 import type { ServerCall } from '@cluster/grpc'
 import { FairQueue } from '@cluster/http/internal'
 import { getOrCreate } from '@cluster/prelude/internal'
-import type { Timers } from '@cluster/replica/internal/parts'
+import type { Timers } from '@cluster/replica/internal'
 import { serverLimits } from '../limits.ts'
 
 /**

@@ -7,7 +7,7 @@ import type {
   MemberChangeError,
   MembershipChange,
   ProposalFailure,
-} from '@cluster/replica/internal/parts'
+} from '@cluster/replica/internal'
 import { deriveAddedMemberId, isManualLearner, type Member, readMembers } from '../membership.ts'
 import { parseMemberUrls } from '../v2/go-url.ts'
 import { Caller, type Service, toWireId, type V3Context } from './context.ts'

@@ -10,7 +10,7 @@ import {
   type MvccStore,
 } from '@cluster/kv-store/v3'
 import type { Logger, Meter, Random } from '@cluster/prelude'
-import type { Timers } from '@cluster/replica/internal/parts'
+import type { Timers } from '@cluster/replica/internal'
 import type { MvccFailure, MvccReplica } from '../replica/mvcc-replica.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { AccessControl } from './access.ts'

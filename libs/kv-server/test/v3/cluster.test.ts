@@ -1,7 +1,7 @@
 /** What the Cluster and Maintenance services ask of the replica, and tell of it (docs/rules/etcd-v3.md §8). */
 import { type EtcdApi, etcdErrors } from '@cluster/etcd-api'
 import { byteStringOf } from '@cluster/prelude'
-import type { ChangeRefusalReason, ReplicaStatus } from '@cluster/replica/internal/parts'
+import type { ChangeRefusalReason, ReplicaStatus } from '@cluster/replica/internal'
 import { describe, expect, it, vi } from 'vitest'
 import { publishMemberCommand } from '../../src/membership.ts'
 import { setCommand } from '../../src/replica/commands.ts'

@@ -15,7 +15,7 @@ import {
   type RunningReplica,
   startReplica,
   wrapWithMemberList,
-} from '@cluster/replica/internal/parts'
+} from '@cluster/replica/internal'
 import { openLog, openSnapshots, type Snapshots, toAsyncDisk } from '@cluster/wal'
 import { createMemoryDisk, dropAllUnsyncedWrites } from '../fakes/memory-disk.ts'
 import { Process } from '../sim/process.ts'

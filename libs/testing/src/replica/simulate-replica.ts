@@ -1,7 +1,7 @@
 /** One run of a user's state machine: clients and faults, then recovery, then a restart of all members. */
 import { describeError, type Random, seededRandom } from '@cluster/prelude'
 import type { Codec, ProposalFailure, StateMachine } from '@cluster/replica'
-import { commandEnvelopeKind, jsonCodec } from '@cluster/replica/internal/parts'
+import { commandEnvelopeKind, jsonCodec } from '@cluster/replica/internal'
 import { SimulationEnvironment } from '../sim/world.ts'
 import { createMember } from './member.ts'
 import { createReference, show } from './reference.ts'

@@ -2,7 +2,7 @@
 import { type RunningReplica, submitCommand } from '@cluster/kv-server/internal/one-thread'
 import type { StoreCommand } from '@cluster/kv-store/v2'
 import type { Entry } from '@cluster/raft'
-import { readProposalTimeMs } from '@cluster/replica/internal/formats'
+import { readProposalTimeMs } from '@cluster/replica/internal'
 import { type Process, type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'
 import type { History } from './history.ts'
 

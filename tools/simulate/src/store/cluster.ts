@@ -1,7 +1,7 @@
 /** The machines of a run with their network and clients, and the invariants that are checked across them. */
 import type { Replica } from '@cluster/kv-server/internal/one-thread'
 import type { Raft } from '@cluster/raft'
-import type { MembershipView } from '@cluster/replica/internal/parts'
+import type { MembershipView } from '@cluster/replica/internal'
 import { type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'
 import { Clients } from './clients.ts'
 import { History } from './history.ts'

@@ -2,7 +2,7 @@
  * A record of what a member's real log has reported as flushed. The Raft checker consults it after every step, which
  * would be too slow with the real files. `audit` compares the two.
  */
-import { entryKind } from '@cluster/replica/internal/formats'
+import { entryKind } from '@cluster/replica/internal'
 import { type DurableState, type RaftInvariantChecker, violated } from '@cluster/testing/internal/sim'
 import type { HardState, Log, LogEntry, RecoveredLogState } from '@cluster/wal'
 

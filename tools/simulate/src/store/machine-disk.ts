@@ -1,5 +1,5 @@
 /** The disk of a machine, under the real log: it is slow, fills up, fails, and tears what was not flushed. */
-import type { PipelineStage } from '@cluster/replica/internal/parts'
+import type { PipelineStage } from '@cluster/replica/internal'
 import { type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'
 import {
   type DiskFault,

@@ -10,12 +10,12 @@ import {
 } from '@cluster/kv-server/internal/one-thread'
 import { isClusterError, type Logger, seededRandom, silentMeter } from '@cluster/prelude'
 import { Raft, type RaftOptions, type Ready } from '@cluster/raft'
-import { decodeMembershipChange } from '@cluster/replica/internal/formats'
 import {
   applySnapshotLimitDefaults,
   createForceNewClusterMarker,
   createSingleThreadPipeline,
   createStreamTransport,
+  decodeMembershipChange,
   encodeInitialMembers,
   type MembershipView,
   PeerLogLossDetector,
@@ -23,7 +23,7 @@ import {
   type PeerTransport,
   probeOtherMembers,
   type WritePipeline,
-} from '@cluster/replica/internal/parts'
+} from '@cluster/replica/internal'
 import { InvariantCheckedRaft, Process, type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'
 import { openSnapshots } from '@cluster/wal'
 import { type Clients, proposalTimeoutMs } from './clients.ts'

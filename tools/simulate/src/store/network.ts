@@ -8,7 +8,7 @@ import {
   type PeerMessage,
   type PeerNetwork,
   type StreamTransport,
-} from '@cluster/replica/internal/parts'
+} from '@cluster/replica/internal'
 import { type Process, type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'
 import type { History } from './history.ts'
 

@@ -20,7 +20,7 @@ import {
   type RunningReplica,
 } from '@cluster/kv-server/internal/one-thread'
 import { silentLogger, silentMeter } from '@cluster/prelude'
-import { defaultTiming } from '@cluster/replica/internal/parts'
+import { defaultTiming } from '@cluster/replica/internal'
 import { type Process, type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'
 import type { History } from '../history.ts'
 
