@@ -74,6 +74,22 @@ it('warns of an anonymous volume in apply and status, which stay successful', as
   }
 })
 
+it('apply and start print one warning for the keys that the machines ignore, whatever the number of instances', async () => {
+  const world = await worldWithFindings(() => ({ ignoredKeys: ['ProtectSystem', 'DynamicUser'] }))
+  const unit = `[Service]\nExecStart=/bin/serve\n[X-Fleet]\nMachineID=${first}\n`
+  world.files.set('two/b@.service', `${unit}Replicas=2\n`)
+  world.files.set('c@.service', unit)
+  for (const line of ['apply --yes two/', 'start c@1 c@2']) {
+    const { exit, stdout, stderr } = await type(world, line)
+    expect([exit, `${stdout}${stderr}`.match(/.*DynamicUser.*/g)]).toEqual([
+      0,
+      ['Warning: ignored, because units run without systemd here: DynamicUser= ProtectSystem='].map((warning) =>
+        expect.stringContaining(warning),
+      ),
+    ])
+  }
+})
+
 it.each([
   { outcome: 'is done', setting: '' },
   { outcome: 'is paused', setting: 'Canary=1' },

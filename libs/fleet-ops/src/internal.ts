@@ -147,6 +147,7 @@ export { describeRemedy, type Remedy, remedySteps, withMachineArguments } from '
 export { explainedUnitsMax, readClusterStatus, readUnitStatuses } from './health/status.ts'
 export { classifyUnits, type UnitHealth } from './health/unit-health.ts'
 export { byMemoryInUse, listUnitUsage, recordUsageMetrics, type UsageRates, withCpuRates } from './health/usage.ts'
+export { warnOfIgnoredKeys } from './ignored-keys.ts'
 export { readFailureOutput } from './logs/failure-output.ts'
 export {
   findLogHost,

@@ -10,6 +10,7 @@ import {
   type StartEvent,
   type StepEvent,
   targetStateByVerb,
+  warnOfIgnoredKeys,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
@@ -33,6 +34,7 @@ export function createStartEventPrinter(
   output: StartOutput,
 ): (event: StartEvent) => Promise<void> {
   const { verb, results, labels } = output
+  const reports: NonNullable<FleetUnitState['report']>[] = []
   return async (event) => {
     switch (event.kind) {
       case 'waiting':
@@ -60,8 +62,10 @@ export function createStartEventPrinter(
         results.note(event.unit, { reason: event.answer.lines[0] ?? null })
         return printUnschedulable(context, event)
       case 'start-finished':
+        reports.push(...event.results.flatMap(({ state }) => state.report ?? []))
         return await printResults(context, output, event)
       case 'start-wait-ended':
+        printStderr(context, ...warnOfIgnoredKeys(reports.splice(0)))
         return printTimedOut(context, output, event.timedOut)
       default:
         return await printStepEvent(context, output, event)

@@ -6,6 +6,7 @@ import { warnOfAnonymousVolumes } from '../anonymous-volumes.ts'
 import { renderFailedTransfer } from '../data/outcome-text.ts'
 import { type ApplicationOutcome, instancesOf, isAbsent } from '../effects/rollout.ts'
 import { describeRemedy, type Remedy } from '../health/remedy.ts'
+import { warnOfIgnoredKeys } from '../ignored-keys.ts'
 import { joinTruncated } from '../text.ts'
 
 /** Why an update or a rollback has failed: the instance, the reason, and its last log lines. */
@@ -89,6 +90,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
             ]
           : renderKeptGroups(status)),
         ...warnOfAnonymousVolumes(instancesOf(status)),
+        ...warnOfIgnoredKeys(instancesOf(status)),
       ]
     case 'paused':
       return [
@@ -96,6 +98,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
         `to continue: fleetctl promote ${name}/`,
         ...(good === undefined ? [] : [`to go back: fleetctl rollback ${name}/`]),
         ...warnOfAnonymousVolumes(instancesOf(status)),
+        ...warnOfIgnoredKeys(instancesOf(status)),
       ]
     case 'rolled-back':
       return [

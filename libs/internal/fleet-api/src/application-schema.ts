@@ -278,6 +278,10 @@ export const instance = wireObject({
     reason: v.optional(unitReason),
   }),
   anonymousVolumes: optionalTexts,
+  ignoredKeys: withOpenApiDescription(
+    'The keys that have no effect, because its machine has no systemd',
+    optionalTexts,
+  ),
   isInspecting: withOpenApiDescription('anonymousVolumes is not known yet', v.optional(v.boolean())),
   revision: withOpenApiDescription('The revision whose text it runs', optionalCount),
   step: withOpenApiDescription('update, move or restart, until the instance has passed', optionalText),

@@ -199,6 +199,10 @@ export const agentUnitReportSchema = wireObject({
     'Present in every state of a unit that has a health check. text: why the last check failed',
     v.optional(wireObject({ status: v.picklist(['starting', 'passing', 'failing']), text: optionalString })),
   ),
+  ignoredKeys: withOpenApiDescription(
+    'The keys of the unit file that have no effect, because the machine runs units without systemd',
+    v.optional(stringArray),
+  ),
   isInspecting: withWireName(
     'inspecting',
     v.optional(v.literal(true)),

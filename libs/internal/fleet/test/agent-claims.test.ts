@@ -48,7 +48,7 @@ const report = {
   ),
   shown: below(
     'report',
-    `anonymousVolumes health.text timer.lastTriggerMs ${below(reasons, 'text about line hint log invocation')}`,
+    `anonymousVolumes health.text ignoredKeys timer.lastTriggerMs ${below(reasons, 'text about line hint log invocation')}`,
   ),
 }
 const machine = {

@@ -3,18 +3,14 @@ import { evaluateUnit, type SpecifierContext } from '@cluster/unit-file'
 import { readOptions } from '@cluster/unit-file/internal'
 import { type LoadableUnit, SystemdError } from '@cluster/unit-manager'
 import { unitTypeOf } from '@cluster/unit-manager/internal'
-import { createUserGroupValidator } from './service/accounts.ts'
+import { supervisorAccount } from './service/accounts.ts'
 import { checkUnitOptionSupport } from './supported-options.ts'
 
 export const unitRefusedError = (message: string, hint: string): SystemdError =>
   new SystemdError('systemd/refused', message, { hint })
 
-/**
- * Returns a warning for each option that is accepted but has no effect.
- *
- * @throws SystemdError `systemd/refused`
- */
-export function validateUnitForLoad(name: string, file: LoadableUnit, specifiers: SpecifierContext): readonly string[] {
+/** @throws SystemdError `systemd/refused` */
+export function validateUnitForLoad(name: string, file: LoadableUnit, specifiers: SpecifierContext): void {
   const options = readOptions(file.text)
   if (!options.ok) {
     throw unitRefusedError(
@@ -30,11 +26,7 @@ export function validateUnitForLoad(name: string, file: LoadableUnit, specifiers
     )
   }
   const isRunnable = evaluateUnit(file.text, { unitName: name, specifiers }).loadState === 'loaded'
-  const { refusals, refusedLine, warnings } = checkUnitOptionSupport(
-    name,
-    file.text,
-    createUserGroupValidator(name, specifiers),
-  )
+  const { refusals, refusedLine } = checkUnitOptionSupport(name, file.text, supervisorAccount(name, specifiers))
   // An invalid service is not refused here: as with systemd, the load succeeds and its LoadState shows the error.
   if (refusals.length > 0 && (isRunnable || unitTypeOf(name) !== 'service')) {
     throw new SystemdError('systemd/refused', refusals.join('; '), {
@@ -42,5 +34,4 @@ export function validateUnitForLoad(name: string, file: LoadableUnit, specifiers
       unsupported: { line: refusedLine },
     })
   }
-  return warnings
 }

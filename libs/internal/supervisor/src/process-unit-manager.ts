@@ -160,8 +160,7 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
     list: async () => new Map((await ask({ method: 'list' })).units ?? []),
     load: async (name, unit) => {
       requireManageableName(name)
-      const { warnings = [] } = await ask({ method: 'load', name, unit })
-      for (const warning of warnings) log.warn('option of a unit has no effect', { unit: name, warning })
+      await ask({ method: 'load', name, unit })
     },
     read: async (name) => (await ask({ method: 'read', name })).text,
     unload: async (name) => {

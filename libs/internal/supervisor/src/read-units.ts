@@ -7,12 +7,17 @@ import { createUnitTree, loadUnit, type SpecifierContext, type UnitTreeEntry } f
 import { decodeBytes, indexUnitFiles } from '@cluster/unit-file/internal'
 import { readUnitDefinition, type UnitDefinition } from '@cluster/unit-manager/internal'
 import { withLocalSets } from './file-sets.ts'
-import { createUserGroupValidator } from './service/accounts.ts'
+import { supervisorAccount } from './service/accounts.ts'
 import { checkUnitOptionSupport } from './supported-options.ts'
 
 /** The result of loading a unit file with its drop-ins. */
 export type UnitLoadResult =
-  | { readonly loadState: 'loaded'; readonly definition: UnitDefinition; readonly description?: string | undefined }
+  | {
+      readonly loadState: 'loaded'
+      readonly definition: UnitDefinition
+      readonly description?: string | undefined
+      readonly ignoredKeys: readonly string[]
+    }
   | { readonly loadState: string; readonly problem: string; readonly definition?: never; readonly description?: never }
 
 /** Loads the named units from `folder`. */
@@ -40,13 +45,13 @@ export function readUnits(
       return { loadState, problem: [why, ...said.map(({ text }) => text)].join(' ') }
     }
     const texts = [fragment, ...dropIns].filter((path) => path !== undefined).map(textAt)
-    const refusals = texts.flatMap(
-      (text) => checkUnitOptionSupport(name, text, createUserGroupValidator(name, context)).refusals,
-    )
+    const reports = texts.map((text) => checkUnitOptionSupport(name, text, supervisorAccount(name, context)))
+    const refusals = reports.flatMap((report) => report.refusals)
     if (refusals.length > 0) return { loadState: 'bad-setting', problem: `${name}: ${refusals.join('; ')}` }
     const { description } = evaluation
     const definition = readUnitDefinition(evaluation, texts[0] ?? '', context)
-    return { loadState: 'loaded', definition, description }
+    const ignoredKeys = [...new Set(reports.flatMap((report) => report.ignoredKeys))]
+    return { loadState: 'loaded', definition, description, ignoredKeys }
   }
 
   return new Map(names.map((name) => [name, read(name)]))

@@ -86,7 +86,8 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
       case 'list':
         return { units: [...supervisor.list()] }
       case 'load':
-        return { warnings: await supervisor.load(body.name, body.unit) }
+        await supervisor.load(body.name, body.unit)
+        return {}
       case 'read':
         return { text: await supervisor.read(body.name) }
       case 'unload':

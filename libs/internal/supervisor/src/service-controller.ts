@@ -6,6 +6,7 @@ import type { Environment } from '@cluster/unit-file/internal'
 import { classifyActiveState, hasEnded, type UnitExit } from '@cluster/unit-manager'
 import { isTerminationSignal, type ServiceDefinition } from '@cluster/unit-manager/internal'
 import { unitRuntimeDirectory } from './saved-state.ts'
+import { removeRuntimeDirectories } from './service/directories.ts'
 import { runExecProbe } from './service/exec-probe.ts'
 import { createServiceProcesses } from './service/service-processes.ts'
 import { initialServiceState, type ServiceState, subStateToActiveState } from './service/service-state.ts'
@@ -64,6 +65,7 @@ export function createServiceController(context: ServiceControllerDeps): Service
     const is = isOver ? (result === 'success' ? 'inactive' : 'failed') : activeState()
     // Wait for pending I/O before logging an unterminated last line: more output may still be in the pipe.
     if (hasEnded(is)) setImmediate(() => setImmediate(() => output?.flush()))
+    if (hasEnded(is) && service?.preservesRuntimeDirectory === false) removeRuntimeDirectories(service)
     const isShort = before.invocationId !== invocationId && hasEnded(is)
     context.onChange({ was: subStateToActiveState(before.subState), is, hasFailed: is === 'failed' }, isShort)
   }

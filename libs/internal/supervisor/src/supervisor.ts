@@ -52,17 +52,15 @@ export async function createSupervisor(options: SupervisorOptions) {
     waiter.wake()
   }
 
-  /** Returns a warning for each option that is accepted but has no effect. */
-  async function load(name: string, file: LoadableUnit): Promise<readonly string[]> {
+  async function load(name: string, file: LoadableUnit): Promise<void> {
     requireManageableName(name)
-    const warnings = validateUnitForLoad(name, file, readSpecifiers(settings, directory))
+    validateUnitForLoad(name, file, readSpecifiers(settings, directory))
     await files.write(name, file.text)
     const unit = unitOf(name)
     unit.fileHash = file.hash
     unit.fileProblem = undefined
     fencer.define(name, readAtMostOneFromText(name, file.text))
     announce([name])
-    return warnings
   }
 
   async function unload(name: string, timeoutMs: number): Promise<void> {

@@ -2,22 +2,23 @@ import { knownOptions } from '@cluster/unit-file/internal'
 import { describe, expect, it } from 'vitest'
 import { checkUnitOptionSupport } from './supported-options.ts'
 
-const anybody = (): undefined => undefined
-const check = (text: string, name = 'a.service') => checkUnitOptionSupport(name, text, anybody)
+const user = { isRoot: false, isOwn: (_key: string, value: string) => value === 'me' }
+const root = { isRoot: true, isOwn: (_key: string, value: string) => value === 'root' }
+const check = (text: string, name = 'a.service') => checkUnitOptionSupport(name, text, user)
 
 describe('a unit', () => {
   it.each([
-    ['[Service]\nExecStart=/bin/true\nRestart=always\nUser=root\n'],
+    ['[Service]\nExecStart=/bin/true\nRestart=always\nUser=me\nStateDirectory=a b/c\n'],
     ['[Unit]\nDescription=x\nAfter=y.service\n[Install]\nWantedBy=multi-user.target\n[X-Fleet]\nGlobal=true\n'],
     ['[Service]\nX-Other=1\nNoSuchOption=1\nExecStart=/bin/true\n'],
     ['[Service]\nMemoryMax=\nExecStart=/bin/true\n'],
     ['[Service]\nType=idle\nPrivateTmp\nExecStart=/bin/true\n'],
     ['[Service]\nNotifyAccess=none\nWatchdogSec=0\nDynamicUser=no\nStandardInput=null\nExecStart=/bin/true\n'],
-  ])('is taken: %j', (text) => expect(check(text)).toEqual({ refusals: [], warnings: [] }))
+  ])('is taken: %j', (text) => expect(check(text)).toEqual({ refusals: [], ignoredKeys: [] }))
 
   it.each([
-    ['[Service]\nExecStart=/bin/true\nPrivateTmp=yes\n', 'PrivateTmp= in line 3'],
-    ['[Service]\nLimitNOFILE=10\n', 'take the limit out'],
+    ['[Service]\nExecStart=/bin/true\nBindPaths=/a:/b\n', 'BindPaths= in line 3'],
+    ['[Service]\nStateDirectory=a:b\n', 'without a link'],
     ['[Service]\nType=forking\n', 'Type=exec'],
     ['[Service]\nWatchdogSec=5\n', 'WatchdogSec= in line 2'],
     ['[Service]\nStandardOutput=tty\n', 'StandardOutput= in line 2'],
@@ -26,9 +27,19 @@ describe('a unit', () => {
     ['[Unit]\n\nJobTimeoutSec=5\n', 'JobTimeoutSec= in line 3'],
   ])('is refused, by name: %j', (text, expected) => expect(check(text).refusals.join()).toContain(expected))
 
-  it('is refused for a user that cannot be had', () => {
-    const { refusals } = checkUnitOptionSupport('a.service', '[Service]\nUser=other\n', (key) => `${key} no`)
-    expect(refusals).toEqual(['User= in line 2 (other): User no'])
+  it('runs without its sandbox, its limits and another account, and each such key is reported once', () => {
+    const text =
+      '[Service]\nDynamicUser=yes\nUser=other\nGroup=other\nReadOnlyPaths=/a\nReadOnlyPaths=/b\nMemoryMax=1G\n'
+    expect(check(text)).toEqual({
+      refusals: [],
+      ignoredKeys: ['DynamicUser', 'User', 'Group', 'ReadOnlyPaths', 'MemoryMax'],
+    })
+  })
+
+  it('that asks for an unprivileged user never runs as root', () => {
+    const asRoot = (line: string) => checkUnitOptionSupport('a.service', `[Service]\n${line}\n`, root)
+    expect(asRoot('DynamicUser=yes').refusals).toEqual([expect.stringContaining('would run as root')])
+    expect(asRoot('User=other')).toEqual({ refusals: [], ignoredKeys: [] })
   })
 })
 
@@ -41,10 +52,10 @@ it('every option that systemd knows for a service, timer, target or slice has an
     ['Slice', 'slice'],
   ] as const) {
     for (const key of knownOptions.get(section)?.keys() ?? []) {
-      const { refusals, warnings } = check(`[${section}]\n${key}=1\n`, `a.${type}`)
-      expect(refusals.length + warnings.length).toBeLessThanOrEqual(1)
-      for (const said of [...refusals, ...warnings]) expect(said).toContain(`${key}= in line 2`)
-      answers[refusals.length > 0 ? 'refused' : warnings.length > 0 ? 'warned' : 'taken'] += 1
+      const { refusals, ignoredKeys } = check(`[${section}]\n${key}=1\n`, `a.${type}`)
+      expect(refusals.length + ignoredKeys.length).toBeLessThanOrEqual(1)
+      for (const said of refusals) expect(said).toContain(`${key}= in line 2`)
+      answers[refusals.length > 0 ? 'refused' : ignoredKeys.length > 0 ? 'warned' : 'taken'] += 1
     }
   }
   expect(Object.values(answers).every((count) => count > 10)).toBe(true)

@@ -1,114 +1,156 @@
-/** The unit options that work without systemd. All others are refused by name, so that none is silently ignored. */
+/** What the supervisor does with each option of a unit: it supports it, ignores it with a warning, or refuses the unit. */
 import { knownOption, parseBoolean, parseTimeSpan, readSections } from '@cluster/unit-file/internal'
 import { unitTypeOf } from '@cluster/unit-manager/internal'
 
+/** The user that the supervisor runs as. */
+export type SupervisorAccount = {
+  readonly isRoot: boolean
+  /** Whether a value of `User=` or `Group=` names this user or its group. */
+  readonly isOwn: (key: 'User' | 'Group', value: string) => boolean
+}
+
+type Support = 'supported' | 'ignored' | { readonly remedy: string }
+
+type Rule = Support | ((value: string, account: SupervisorAccount) => Support)
+
 const words = (text: string): readonly string[] => text.trim().split(/\s+/)
+const refusedUnless = (isSupported: boolean, remedy: string): Support => (isSupported ? 'supported' : { remedy })
+const useSystemd = 'take it out, or run the unit on a machine with systemd'
 
-/** Options that behave as they do under systemd. */
-const honoured: Readonly<Record<string, ReadonlySet<string>>> = {
-  Unit: new Set(
-    words(`After Before BindTo BindsTo Conflicts OnFailure OnSuccess PartOf Requires RequiresOverridable Requisite
-      RequisiteOverridable StartLimitBurst StartLimitInterval StartLimitIntervalSec Wants
-      ConditionPathExists ConditionPathIsDirectory ConditionPathIsSymbolicLink ConditionFileNotEmpty
-      ConditionFileIsExecutable ConditionDirectoryNotEmpty AssertPathExists AssertPathIsDirectory
-      AssertPathIsSymbolicLink AssertFileNotEmpty AssertFileIsExecutable AssertDirectoryNotEmpty`),
-  ),
-  Service: new Set(
-    words(`Environment EnvironmentFile ExecCondition ExecReload ExecSearchPath ExecStart ExecStartPost ExecStartPre
-      ExecStop ExecStopPost FinalKillSignal Group KillMode KillSignal PassEnvironment RemainAfterExit Restart
-      RestartForceExitStatus RestartPreventExitStatus RestartSec RuntimeMaxSec SendSIGHUP SendSIGKILL StandardError
-      StandardOutput StartLimitBurst StartLimitInterval SuccessExitStatus SyslogIdentifier SyslogLevel SyslogLevelPrefix
-      TimeoutSec TimeoutStartSec TimeoutStopSec Type UMask UnsetEnvironment User WorkingDirectory`),
-  ),
-  Timer: new Set(
-    words(
-      `OnActiveSec OnBootSec OnCalendar OnStartupSec OnUnitActiveSec OnUnitInactiveSec Persistent RandomizedDelaySec
-      RemainAfterElapse Unit`,
-    ),
-  ),
-  Install: new Set(words('WantedBy RequiredBy')),
+/** Only root can switch accounts. Any other supervisor runs the unit with its own, unprivileged account. */
+const accountRule =
+  (key: 'User' | 'Group'): Rule =>
+  (value, { isRoot, isOwn }) =>
+    isRoot || isOwn(key, value) ? 'supported' : 'ignored'
+
+/** The supervisor allocates no users, and must not give root to a unit that has asked for an unprivileged user. */
+const dynamicUserRule: Rule = (value, { isRoot }) => {
+  if (parseBoolean(value) !== true) return 'supported'
+  return isRoot
+    ? { remedy: 'the unit would run as root; run the cluster without root, or write User= instead' }
+    : 'ignored'
 }
 
-/** Options that do not affect how the unit runs, and are ignored without a warning. */
-const silent: Readonly<Record<string, ReadonlySet<string>>> = {
-  Unit: new Set(
-    words('Description Documentation SourcePath DefaultDependencies IgnoreOnIsolate AllowIsolate CollectMode'),
-  ),
-  Install: new Set(words('Alias Also DefaultInstance')),
-}
-
-/** Options that are accepted without effect, each with the reason that the load-time warning gives. */
-const withoutEffect: readonly (readonly [section: string, keys: string, reason: string])[] = [
+/** A key without a row is refused, because the unit would do something else without it. */
+const table: readonly (readonly [sections: string, keys: string, rule: Rule])[] = [
   [
-    'Service Slice',
-    `Slice CPUAccounting MemoryAccounting TasksAccounting IOAccounting IPAccounting BlockIOAccounting CPUWeight
-     StartupCPUWeight CPUShares StartupCPUShares IOWeight StartupIOWeight BlockIOWeight StartupBlockIOWeight`,
-    'there are no control groups; it only shares out or counts what the machine has',
+    'Unit',
+    `After Before BindTo BindsTo Conflicts OnFailure OnSuccess PartOf Requires RequiresOverridable Requisite
+     RequisiteOverridable StartLimitBurst StartLimitInterval StartLimitIntervalSec Wants
+     ConditionPathExists ConditionPathIsDirectory ConditionPathIsSymbolicLink ConditionFileNotEmpty
+     ConditionFileIsExecutable ConditionDirectoryNotEmpty AssertPathExists AssertPathIsDirectory
+     AssertPathIsSymbolicLink AssertFileNotEmpty AssertFileIsExecutable AssertDirectoryNotEmpty`,
+    'supported',
   ],
   [
     'Service',
-    'Nice OOMScoreAdjust OOMPolicy CPUSchedulingPolicy IOSchedulingClass IOSchedulingPriority TimerSlackNSec',
-    'it is a hint about the share of the machine',
+    `Environment EnvironmentFile ExecCondition ExecReload ExecSearchPath ExecStart ExecStartPost ExecStartPre
+     ExecStop ExecStopPost FinalKillSignal KillMode KillSignal PassEnvironment RemainAfterExit
+     RestartForceExitStatus RestartPreventExitStatus RestartSec RuntimeMaxSec SendSIGHUP SendSIGKILL
+     StartLimitBurst StartLimitInterval SuccessExitStatus SyslogIdentifier SyslogLevel SyslogLevelPrefix
+     TimeoutSec TimeoutStartSec TimeoutStopSec UMask UnsetEnvironment WorkingDirectory
+     StateDirectoryMode CacheDirectoryMode LogsDirectoryMode RuntimeDirectoryMode`,
+    'supported',
   ],
-  ['Service', 'IgnoreSIGPIPE', 'processes start with SIGPIPE as the kernel has it'],
-  ['Service', 'LogRateLimitBurst LogRateLimitIntervalSec LogLevelMax SyslogFacility', 'the log is bounded by its size'],
-  ['Service', 'KeyringMode UtmpIdentifier UtmpMode CoredumpFilter GuessMainPID', 'nothing here looks at it'],
-  ['Timer', 'AccuracySec', 'timers elapse on time'],
+  [
+    'Timer',
+    `OnActiveSec OnBootSec OnCalendar OnStartupSec OnUnitActiveSec OnUnitInactiveSec Persistent RandomizedDelaySec
+     RemainAfterElapse Unit`,
+    'supported',
+  ],
+  ['Install', 'WantedBy RequiredBy', 'supported'],
+  // These do not affect how the unit runs. Timers elapse on time, which is within any accuracy.
+  [
+    'Unit',
+    'Description Documentation SourcePath DefaultDependencies IgnoreOnIsolate AllowIsolate CollectMode',
+    'supported',
+  ],
+  ['Install', 'Alias Also DefaultInstance', 'supported'],
+  ['Timer', 'AccuracySec', 'supported'],
+
+  // The sandbox only takes rights away. Keys that change what a path leads to, such as `BindPaths=`, are refused.
+  [
+    'Service',
+    `AmbientCapabilities AppArmorProfile CapabilityBoundingSet DeviceAllow DevicePolicy ExecPaths IPAddressAllow
+     IPAddressDeny InaccessibleDirectories InaccessiblePaths KeyringMode LockPersonality MemoryDenyWriteExecute
+     MountFlags NoExecPaths NoNewPrivileges PrivateDevices PrivateIPC PrivateMounts PrivateNetwork PrivateTmp
+     PrivateUsers ProcSubset ProtectClock ProtectControlGroups ProtectHome ProtectHostname ProtectKernelLogs
+     ProtectKernelModules ProtectKernelTunables ProtectProc ProtectSystem ReadOnlyDirectories ReadOnlyPaths
+     ReadWriteDirectories ReadWritePaths RemoveIPC RestrictAddressFamilies RestrictFileSystems RestrictNamespaces
+     RestrictNetworkInterfaces RestrictRealtime RestrictSUIDSGID SELinuxContext SecureBits SmackProcessLabel
+     SocketBindAllow SocketBindDeny SupplementaryGroups SystemCallArchitectures SystemCallErrorNumber
+     SystemCallFilter SystemCallLog`,
+    'ignored',
+  ],
+  ['Service', 'User', accountRule('User')],
+  ['Service', 'Group', accountRule('Group')],
+  ['Service', 'DynamicUser', dynamicUserRule],
+  // There are no control groups, and Node.js cannot set the limits of a child.
+  [
+    'Service Slice',
+    `Slice CPUAccounting MemoryAccounting TasksAccounting IOAccounting IPAccounting BlockIOAccounting CPUWeight
+     StartupCPUWeight CPUShares StartupCPUShares IOWeight StartupIOWeight BlockIOWeight StartupBlockIOWeight
+     AllowedCPUs CPUQuota CPUQuotaPeriodSec MemoryHigh MemoryLimit MemoryLow MemoryMax MemoryMin MemorySwapMax TasksMax
+     IOReadBandwidthMax IOReadIOPSMax IOWriteBandwidthMax IOWriteIOPSMax`,
+    'ignored',
+  ],
+  [
+    'Service',
+    `LimitAS LimitCORE LimitCPU LimitDATA LimitFSIZE LimitLOCKS LimitMEMLOCK LimitMSGQUEUE LimitNICE LimitNOFILE
+     LimitNPROC LimitRSS LimitRTPRIO LimitRTTIME LimitSIGPENDING LimitSTACK
+     CPUAffinity Nice OOMScoreAdjust OOMPolicy CPUSchedulingPolicy IOSchedulingClass IOSchedulingPriority TimerSlackNSec
+     IgnoreSIGPIPE LogRateLimitBurst LogRateLimitIntervalSec LogLevelMax SyslogFacility UtmpIdentifier UtmpMode
+     CoredumpFilter GuessMainPID`,
+    'ignored',
+  ],
+
+  // Only some values of these are supported.
+  ['Service', 'Type', (type) => serviceTypes[type] ?? 'supported'],
+  [
+    'Service',
+    'StandardOutput StandardError',
+    (value) =>
+      refusedUnless(
+        /^(?:journal|syslog|inherit|null|(?:file|append|truncate):.*)$/s.test(value),
+        'use journal, inherit, null, file:, append: or truncate:',
+      ),
+  ],
+  ['Service', 'StandardInput', (value) => refusedUnless(value === 'null', 'use null')],
+  ['Service', 'NotifyAccess', (value) => refusedUnless(value === 'none', useSystemd)],
+  [
+    'Service',
+    'WatchdogSec',
+    (value) => refusedUnless(parseTimeSpan(value) === 0n || parseTimeSpan(value) === 'infinity', 'use RuntimeMaxSec='),
+  ],
+  ['Service', 'ExitType', (value) => refusedUnless(value === 'main', 'use main')],
+  ['Service', 'TimeoutStartFailureMode', (value) => refusedUnless(value !== 'abort', 'use terminate or kill')],
+  ['Service', 'TimeoutStopFailureMode', (value) => refusedUnless(value === 'terminate', 'use terminate')],
+  ['Service', 'Restart', (value) => refusedUnless(value !== 'on-watchdog', 'there is no watchdog; use on-failure')],
+  ['Service', 'LoadCredential', (value) => refusedUnless(/^[^:]+:[/%]/.test(value), 'write ID:/PATH')],
+  [
+    'Service',
+    'StateDirectory CacheDirectory LogsDirectory RuntimeDirectory',
+    (value) => refusedUnless(!value.includes(':'), 'name the directory without a link'),
+  ],
+  ['Service', 'RuntimeDirectoryPreserve', (value) => refusedUnless(value !== 'restart', 'use yes or no')],
+  ['Timer', 'WakeSystem OnClockChange OnTimezoneChange', (value) => refusedUnless(!parseBoolean(value), useSystemd)],
 ]
 
-const effectless: ReadonlyMap<string, string> = new Map(
-  withoutEffect.flatMap(([sections, keys, reason]) =>
-    words(sections).flatMap((section) => words(keys).map((key) => [`${section}.${key}`, reason] as const)),
+const rules: ReadonlyMap<string, Rule> = new Map(
+  table.flatMap(([sections, keys, rule]) =>
+    words(sections).flatMap((section) => words(keys).map((key) => [`${section}.${key}`, rule] as const)),
   ),
 )
 
-/** Options of which only some values are supported. Each function returns a remedy for an unsupported value. */
-const refusedValues: Readonly<Record<string, (value: string) => string | undefined>> = {
-  'Service.Type': (type) => serviceTypeRemedies[type],
-  'Service.StandardOutput': outputProblem,
-  'Service.StandardError': outputProblem,
-  'Service.StandardInput': (value) => (value === 'null' ? undefined : 'only StandardInput=null can be kept here'),
-  'Service.NotifyAccess': (value) =>
-    value === 'none' ? undefined : 'notifications are datagrams on a Unix socket, which this runtime cannot receive',
-  'Service.WatchdogSec': (value) => {
-    const span = parseTimeSpan(value)
-    return span === 0n || span === 'infinity' ? undefined : 'a watchdog needs Type=notify; use RuntimeMaxSec='
-  },
-  'Service.ExitType': (value) => (value === 'main' ? undefined : 'only the main process is watched: ExitType=main'),
-  'Service.TimeoutStartFailureMode': (value) =>
-    value === 'abort' ? 'only terminate and kill can be kept here' : undefined,
-  'Service.TimeoutStopFailureMode': (value) => (value === 'terminate' ? undefined : 'only terminate can be kept here'),
-  'Service.Restart': (value) => (value === 'on-watchdog' ? 'there is no watchdog; use on-failure' : undefined),
-  'Service.LoadCredential': (value) =>
-    /^[^:]+:[/%]/.test(value) ? undefined : 'the supervisor has no credentials of its own; write ID:/PATH',
-  'Service.DynamicUser': unlessOff,
-  'Timer.WakeSystem': unlessOff,
-  'Timer.OnClockChange': unlessOff,
-  'Timer.OnTimezoneChange': unlessOff,
-}
+const useExec = { remedy: 'use Type=exec, or run the unit on a machine with systemd' }
 
-const serviceTypeRemedies: Readonly<Record<string, string>> = {
-  forking: 'run the program in the foreground with Type=exec',
-  notify: 'notifications are datagrams on a Unix socket, which this runtime cannot receive; use Type=exec',
-  'notify-reload': 'notifications are datagrams on a Unix socket, which this runtime cannot receive; use Type=exec',
-  dbus: 'there is no bus to wait for; use Type=exec',
+/** Node.js has no Unix datagram sockets for notifications, and there is no bus to wait for. */
+const serviceTypes: Readonly<Record<string, Support>> = {
+  forking: { remedy: 'run the program in the foreground with Type=exec' },
+  notify: useExec,
+  'notify-reload': useExec,
+  dbus: useExec,
 }
-
-function outputProblem(value: string): string | undefined {
-  return /^(?:journal|syslog|inherit|null|(?:file|append|truncate):.*)$/s.test(value)
-    ? undefined
-    : 'use journal, inherit, null, file:, append: or truncate:'
-}
-
-function unlessOff(value: string): string | undefined {
-  return parseBoolean(value) === true ? 'it can only be off here' : undefined
-}
-
-/** The remedy for an unsupported option. Sandboxing and limits are refused, because ignoring them would be unsafe. */
-const remedyFor = (key: string): string =>
-  /^(?:Limit|Memory|CPUQuota|Tasks|IO|BlockIO|IP)/.test(key)
-    ? 'take the limit out, or run the unit on a machine with systemd'
-    : 'take it out, or run the unit on a machine with systemd'
 
 /** The result of checking a unit file for options that need systemd. */
 export type UnitOptionSupportReport = {
@@ -116,47 +158,39 @@ export type UnitOptionSupportReport = {
   readonly refusals: readonly string[]
   /** The number of the first line that is refused. */
   readonly refusedLine?: number | undefined
-  readonly warnings: readonly string[]
+  /** The keys that have no effect, each once. */
+  readonly ignoredKeys: readonly string[]
 }
 
 const managedTypes = ['service', 'timer', 'target', 'slice'] as const
 
-/**
- * Checks every option of a unit file.
- *
- * @param userProblem explains why processes cannot be started as that user or group, or returns undefined
- */
+/** Checks every option of a unit file. */
 export function checkUnitOptionSupport(
   name: string,
   text: string,
-  userProblem: (key: 'User' | 'Group', value: string) => string | undefined,
+  account: SupervisorAccount,
 ): UnitOptionSupportReport {
   const type = unitTypeOf(name)
   const unitType = managedTypes.find((known) => known === type)
   if (unitType === undefined) {
-    return { refusals: [`units of type ${type} need systemd; here are ${managedTypes.join(', ')}`], warnings: [] }
+    return { refusals: [`units of type ${type} need systemd; here are ${managedTypes.join(', ')}`], ignoredKeys: [] }
   }
+  const assignments = readSections({ text }, unitType).events.flatMap((event) =>
+    event.kind === 'assignment' ? [event.assignment] : [],
+  )
   const refusals: string[] = []
-  const warnings: string[] = []
+  const ignoredKeys = new Set<string>()
   let refusedLine: number | undefined
-  for (const event of readSections({ text }, unitType).events) {
-    if (event.kind !== 'assignment') continue
-    const { section, key, value, line } = event.assignment
+  for (const { section, key, value, line } of assignments) {
     // systemd ignores unknown keys, and an empty value only resets an option.
     if (value === '' || knownOption(section, key) === undefined) continue
-    const place = `${key}= in line ${line}`
-    const isHonoured = honoured[section]?.has(key) === true
-    const problem = refusedValues[`${section}.${key}`]?.(value)
-    const reason = effectless.get(`${section}.${key}`)
-    if (problem !== undefined) refusals.push(`${place} (${value}) is not supported without systemd: ${problem}`)
-    else if (key === 'User' || key === 'Group') {
-      const why = section === 'Service' ? userProblem(key, value) : undefined
-      if (why !== undefined) refusals.push(`${place} (${value}): ${why}`)
-    } else if (reason !== undefined) warnings.push(`${place} has no effect without systemd: ${reason}`)
-    else if (!isHonoured && !silent[section]?.has(key) && refusedValues[`${section}.${key}`] === undefined) {
-      refusals.push(`${place} is not supported without systemd: ${remedyFor(key)}`)
+    const rule = rules.get(`${section}.${key}`) ?? { remedy: useSystemd }
+    const support = typeof rule === 'function' ? rule(value, account) : rule
+    if (support === 'ignored') ignoredKeys.add(key)
+    else if (support !== 'supported') {
+      refusals.push(`${key}= in line ${line} (${value}) is not supported without systemd: ${support.remedy}`)
+      refusedLine ??= line
     }
-    if (refusals.length > 0) refusedLine ??= line
   }
-  return { refusals, refusedLine, warnings }
+  return { refusals, refusedLine, ignoredKeys: [...ignoredKeys] }
 }

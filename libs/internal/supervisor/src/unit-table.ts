@@ -258,6 +258,7 @@ export function getUnitRuntimeState(
     hash: readHash ?? fileHash,
     problem: (read?.definition === undefined ? read?.problem : undefined) ?? fileProblem ?? jobs.failureReasonOf(name),
     job: jobs.lastRequested(name),
+    ignoredKeys: read?.definition !== undefined && read.ignoredKeys.length > 0 ? read.ignoredKeys : undefined,
     unmetCondition: unmet,
     atMostOne: fencer.stateOf(name),
   }

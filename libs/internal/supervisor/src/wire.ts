@@ -5,7 +5,7 @@ import * as v from 'valibot'
 import { tryParseJson } from './best-effort.ts'
 
 /** The socket protocol's version, which the supervisor and its client must share. Increment it when messages change. */
-export const protocolVersion = 9
+export const protocolVersion = 10
 
 /** The length limit of a message, far above that of any real unit file. */
 export const messageLengthMax = 16 * 1024 * 1024
@@ -54,7 +54,6 @@ const replySchema = v.object({
   stopped: v.optional(v.pipe(v.array(v.object({ unit: v.string(), isActive: v.boolean() })), v.readonly())),
   /** Why the command of a health check failed. */
   probeFailure: v.optional(v.string()),
-  warnings: v.optional(v.pipe(v.array(v.string()), v.readonly())),
   error: v.optional(
     v.object({
       code: v.string(),

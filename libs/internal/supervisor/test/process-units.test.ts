@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { chmod, lstat, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -513,9 +513,8 @@ it('a persistent timer runs at once if its time has passed since the stamp that 
 it('options that need systemd are refused at load, by name and line', async () => {
   const { units } = await sharedMachineWith({})
   const load = (text: string, name = 'a.service'): Promise<string> => refusal(units.load(name, loadableUnit(text)))
-  expect(await load('[Service]\nExecStart=/bin/true\nMemoryMax=1G\n')).toContain('MemoryMax= in line 3')
+  expect(await load('[Service]\nExecStart=/bin/true\nRootDirectory=/srv\n')).toContain('RootDirectory= in line 3')
   expect(await load('[Service]\nType=notify\nExecStart=/bin/true\n')).toContain('Type= in line 2 (notify)')
-  expect(await load('[Service]\nExecStart=/bin/true\nProtectSystem=strict\n')).toContain('ProtectSystem= in line 3')
   expect(await load('[Timer]\nWakeSystem=yes\nOnCalendar=daily\n', 'a.timer')).toContain('WakeSystem= in line 2')
   expect(await load('[Socket]\nListenStream=80\n', 'a.socket')).toContain('units of type socket need systemd')
   expect((await units.list()).size).toBe(0)
@@ -535,7 +534,9 @@ it('units that cannot come up are told apart as under systemd, or refused with t
   }
   expect(refused.size).toBeLessThan(failingUnitFixtures.length / 2)
   await units.reload()
-  const accepted = failingUnitFixtures.filter(({ name }) => !refused.has(name))
+  // A unit that fails because of an ignored key does not fail here.
+  const loaded = await units.list()
+  const accepted = failingUnitFixtures.filter(({ name }) => !refused.has(name) && !loaded.get(name)?.ignoredKeys)
   for (const { name } of accepted) await units.start(name)
   for (const { name, text, kind, line = '' } of accepted) {
     const seen = await until(units, name, (runtime) => diagnose(name, text, runtime)?.kind === kind)
@@ -550,21 +551,32 @@ it('units that cannot come up are told apart as under systemd, or refused with t
   await units[Symbol.asyncDispose]()
 })
 
-it('what has no effect is taken with a warning', async () => {
-  const warnings: unknown[] = []
-  const units = await world.open(await world.newDirectory(), {
-    log: {
-      debug: () => undefined,
-      info: () => undefined,
-      error: () => undefined,
-      warn: (_message, fields) => void warnings.push(fields?.['warning']),
-    },
+it('a unit runs without its sandbox, and its state names the ignored keys', async () => {
+  const { units } = await sharedMachineWith({
+    'sandboxed.service': '[Service]\nNice=5\nProtectSystem=strict\nExecStart=/bin/sleep 600\n',
   })
-  await units.load('a.service', loadableUnit('[Service]\nNice=5\nExecStart=/bin/true\n'))
-  expect(warnings).toEqual([
-    'Nice= in line 2 has no effect without systemd: it is a hint about the share of the machine',
-  ])
-  await units[Symbol.asyncDispose]()
+  await units.start('sandboxed.service')
+  const { ignoredKeys } = await until(units, 'sandboxed.service', ({ activeState }) => activeState === 'active')
+  expect(ignoredKeys).toEqual(['Nice', 'ProtectSystem'])
+})
+
+it('a state directory outlives a run, a runtime directory does not, and no link is followed to make one', async () => {
+  const script =
+    'echo run >> $$STATE_DIRECTORY/runs; touch $$RUNTIME_DIRECTORY/socket; ln -sfn /tmp $$STATE_DIRECTORY/link'
+  const { units, directory } = await machineWith({
+    'data.service': `[Service]\nType=oneshot\nStateDirectory=shop/db\nStateDirectoryMode=0750\nRuntimeDirectory=shop\nExecStart=/bin/sh -ec '${script}'\n`,
+    'linked.service': '[Service]\nType=oneshot\nStateDirectory=shop/db/link/inner\nExecStart=/bin/true\n',
+  })
+  const run = async (name: string) => {
+    const before = await look(units, name)
+    await units.start(name)
+    return await until(units, name, (now) => now.invocationId !== before.invocationId && now.job?.result !== 'running')
+  }
+  expect([(await run('data.service')).result, (await run('data.service')).result]).toEqual(['success', 'success'])
+  const state = join(directory, 'var/lib/shop/db')
+  expect([readFileSync(join(state, 'runs'), 'utf8'), statSync(state).mode & 0o777]).toEqual(['run\nrun\n', 0o750])
+  expect(existsSync(join(directory, 'runtime/shop'))).toBe(false)
+  expect((await run('linked.service')).exit).toMatchObject({ status: 238 })
 })
 
 it('specifiers are filled in everywhere, not only in commands', async () => {

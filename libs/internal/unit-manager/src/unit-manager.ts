@@ -66,6 +66,8 @@ export type UnitRuntimeState = {
   readonly anonymousVolumes?: readonly string[] | undefined
   /** Set from a start through this manager until `anonymousVolumes` is known, or the engine has failed to tell. */
   readonly isInspecting?: true | undefined
+  /** The keys of the loaded file that have no effect because the machine has no systemd, such as `ProtectSystem`. */
+  readonly ignoredKeys?: readonly string[] | undefined
   /** The health check of the loaded file, with its `ReadyTimeoutSec=`. */
   readonly healthCheck?: (HealthCheck & { readonly readyTimeoutMs: number }) | undefined
   /** systemd's NRestarts: how often `Restart=` has started a service since its last start job. Absent for 0. */

@@ -104,6 +104,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       restarts: runtime?.restarts || undefined,
       startedAtMs: runtime?.startedAtMs,
       anonymousVolumes: runtime?.anonymousVolumes,
+      ignoredKeys: runtime?.ignoredKeys,
       isInspecting: runtime?.isInspecting,
     }
     return { loadState, activeState, subState, machine, hash, report, bootId }

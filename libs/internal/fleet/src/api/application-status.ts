@@ -241,7 +241,7 @@ function revisionsByHash({ application, revisions }: StoredApplication, name: st
 
 type InstanceState = Pick<
   ApplicationInstance,
-  'machine' | 'status' | 'isReady' | 'anonymousVolumes' | 'isInspecting'
+  'machine' | 'status' | 'isReady' | 'anonymousVolumes' | 'ignoredKeys' | 'isInspecting'
 > & {
   readonly hash?: string | undefined
 }
@@ -272,6 +272,7 @@ function instanceStates(
       status: { ...found, kind, reason: reason && { kind: reason.kind, text: reason.text } },
       isReady: !isStopped && (found.isReady || isFine),
       anonymousVolumes: state?.report?.anonymousVolumes,
+      ignoredKeys: state?.report?.ignoredKeys,
       isInspecting: state?.report?.isInspecting,
       hash: state?.report?.isOutdated ? undefined : state?.hash,
     }

@@ -136,6 +136,7 @@ function sanitizeUnitReport(report: AgentUnitReport): AgentUnitReport {
     anonymousVolumes: report.anonymousVolumes?.slice(0, 10).map((path) => sanitizeLine(path.slice(0, 100))),
     fetch: fetch && { hash: sanitizeLine(fetch.hash), reason: fetch.reason && sanitizeReason(fetch.reason) },
     health: health && { status: health.status, text: lineOf(health.text) },
+    ignoredKeys: report.ignoredKeys?.slice(0, 50).map((key) => sanitizeLine(key.slice(0, 30))),
     isInspecting: report.isInspecting,
     isStoppedByTarget: report.isStoppedByTarget,
     isOutdated: report.isOutdated,

@@ -1,8 +1,8 @@
 /** Users and groups of this machine by name or number, from /etc/passwd and /etc/group (passwd(5), group(5)). */
 
-import { userInfo } from 'node:os'
 import { expandSpecifiers, type SpecifierContext } from '@cluster/unit-file'
 import { readTextOrEmpty } from '../best-effort.ts'
+import type { SupervisorAccount } from '../supported-options.ts'
 
 type Database = 'passwd' | 'group'
 
@@ -36,20 +36,12 @@ function readDatabase(database: Database): readonly Account[] {
     }))
 }
 
-/** Why processes cannot be started as that user or group; undefined if they can. Only root may switch accounts. */
-function accountProblem(key: 'User' | 'Group', nameOrId: string): string | undefined {
-  const { uid, gid } = userInfo()
-  const account = findAccount(key === 'User' ? 'passwd' : 'group', nameOrId)
-  const id = account?.id ?? (/^\d+$/.test(nameOrId) ? Number(nameOrId) : undefined)
-  if (uid === 0) return undefined
-  if (id === (key === 'User' ? uid : gid)) return undefined
-  return `only root may start processes as another ${key.toLowerCase()}: take it out, or run the agent as root`
-}
-
-/** Creates a check of whether processes can run as a `User=` or `Group=` value, which may have specifiers like `%i`. */
-export const createUserGroupValidator =
-  (unitName: string, context: SpecifierContext) =>
-  (key: 'User' | 'Group', value: string): string | undefined => {
+/** The account of the supervisor with these specifiers. A value of the unit's `User=` may have specifiers like `%i`. */
+export const supervisorAccount = (unitName: string, context: SpecifierContext): SupervisorAccount => ({
+  isRoot: process.getuid?.() === 0,
+  isOwn(key, value) {
     const expanded = expandSpecifiers(value, { ...context, unitName })
-    return accountProblem(key, expanded.ok ? expanded.value : value)
-  }
+    const own = key === 'User' ? [context.user, context.uid] : [context.group, context.gid]
+    return expanded.ok && own.map(String).includes(expanded.value)
+  },
+})

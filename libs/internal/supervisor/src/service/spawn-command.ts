@@ -21,6 +21,7 @@ import { type OutputTarget, type ServiceDefinition, spawnExitCodes } from '@clus
 import { isExecutable } from '../best-effort.ts'
 import { type Account, findAccount } from './accounts.ts'
 import { writeCredentials } from './credentials.ts'
+import { createDirectories, directoryVariables } from './directories.ts'
 import { type ProcessIdentity, readProcess } from './process-table.ts'
 import type { ProcessExit } from './service-state.ts'
 
@@ -40,7 +41,7 @@ export type SpawnOutcome =
   | (ProcessIdentity & { readonly kind: 'running'; readonly command: string; readonly ended: Promise<ProcessExit> })
   | { readonly kind: 'failed'; readonly exit: ProcessExit; readonly message: string }
 
-const failed = (status: number, message: string): SpawnOutcome => ({
+const failed = (status: number, message: string): SpawnFailure => ({
   kind: 'failed',
   exit: { kind: 'exited', status },
   message,
@@ -49,25 +50,61 @@ const failed = (status: number, message: string): SpawnOutcome => ({
 /** The default PATH, also used to look up commands without a slash. */
 export const defaultExecSearchPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
-export function spawnCommand(request: SpawnRequest): SpawnOutcome {
-  const { service, command } = request
+type SpawnFailure = Extract<SpawnOutcome, { kind: 'failed' }>
+
+/** The settings with which a process of a service starts. */
+export type PreparedProcess = {
+  readonly kind: 'prepared'
+  readonly variables: Environment
+  readonly directory: string
+  readonly uid: number | undefined
+  readonly gid: number | undefined
+}
+
+/** Writes the service's credentials, creates its directories, and works out the settings of a process. */
+export function prepareProcess(
+  request: Omit<SpawnRequest, 'command' | 'openJournal'>,
+  flags: ExecCommand['flags'],
+): PreparedProcess | SpawnFailure {
+  const { service } = request
   const environment = readEnvironment(request)
   if (typeof environment === 'string') return { kind: 'failed', exit: { kind: 'unstarted' }, message: environment }
-  const identity = readIdentity(service, command)
+  const identity = readIdentity(service)
   if ('problem' in identity) return failed(identity.status, identity.problem)
   const { credentials } = service
   try {
-    // A privileged command must not take the files away from the unit's user.
-    if (credentials) writeCredentials(credentials, service.user === undefined ? undefined : findUser(service.user)?.id)
+    if (credentials) writeCredentials(credentials, identity.uid)
   } catch (error) {
     return failed(spawnExitCodes.credentials, `a credential cannot be read: ${describeError(error).join(': ')}`)
   }
+  try {
+    createDirectories(service, identity)
+  } catch (error) {
+    return failed(spawnExitCodes.stateDirectory, `a directory of the unit cannot be created: ${messageOf(error)}`)
+  }
   const ofCredentials = new Map(credentials ? [['CREDENTIALS_DIRECTORY', credentials.directory]] : [])
-  const variables = mergeEnvironments(identity.environment, ofCredentials, environment, request.ownEnvironment)
+  const variables = mergeEnvironments(
+    identity.environment,
+    ofCredentials,
+    directoryVariables(service),
+    environment,
+    request.ownEnvironment,
+  )
   const directory = workingDirectoryOf(service, identity.home)
   if (directory === undefined) {
     return failed(spawnExitCodes.chdir, `working directory ${service.workingDirectory.path} cannot be entered`)
   }
+  // A privileged command keeps the supervisor's account. The files above still belong to the unit's user.
+  const isPrivileged = flags.includes('privileged') || flags.includes('no-setuid') || flags.includes('ambient')
+  const { uid, gid } = isPrivileged ? { uid: undefined, gid: undefined } : identity
+  return { kind: 'prepared', variables, directory, uid, gid }
+}
+
+export function spawnCommand(request: SpawnRequest): SpawnOutcome {
+  const { service, command } = request
+  const prepared = prepareProcess(request, command.flags)
+  if (prepared.kind === 'failed') return prepared
+  const { variables, directory, uid, gid } = prepared
   const path = findExecutable(command.path, service.searchPath, variables)
   if (path === undefined) return failed(spawnExitCodes.exec, `${command.path} is not there or cannot be executed`)
   const [argv0 = command.path, ...args] = expandCommandArguments(command, variables)
@@ -88,8 +125,8 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
         env: Object.fromEntries(variables),
         stdio: ['ignore', output, errorOutput],
         detached: true,
-        uid: identity.uid,
-        gid: identity.gid,
+        uid,
+        gid,
       })
       const ended = new Promise<ProcessExit>((resolve) => {
         child.on('exit', (status, signal) => resolve(exitOf(status, signal)))
@@ -120,7 +157,10 @@ function exitOf(status: number | null, signal: NodeJS.Signals | null): ProcessEx
 }
 
 /** Builds the environment without the `User=` variables. Returns an error message if a required file is unreadable. */
-function readEnvironment({ service, baseEnvironment }: SpawnRequest): Environment | string {
+function readEnvironment({
+  service,
+  baseEnvironment,
+}: Pick<SpawnRequest, 'service' | 'baseEnvironment'>): Environment | string {
   const passed = service.passEnvironment.flatMap((name) => {
     const value = process.env[name]
     return value === undefined ? [] : [`${name}=${value}`]
@@ -151,12 +191,13 @@ type Identity = {
   readonly environment: Environment
 }
 
-function readIdentity(
-  { user, group }: ServiceDefinition,
-  { flags }: ExecCommand,
-): Identity | { readonly status: number; readonly problem: string } {
+function readIdentity({
+  user,
+  group,
+}: ServiceDefinition): Identity | { readonly status: number; readonly problem: string } {
   const own = userInfo()
-  const isPrivileged = flags.includes('privileged') || flags.includes('no-setuid') || flags.includes('ambient')
+  // Only root can switch accounts. For other users, `User=` and `Group=` are ignored.
+  if (own.uid !== 0) return { home: own.homedir, environment: parseEnvAssignments([]) }
   const account = user === undefined ? undefined : findUser(user)
   if (user !== undefined && account === undefined) {
     return { status: spawnExitCodes.user, problem: `there is no user ${user}` }
@@ -168,8 +209,6 @@ function readIdentity(
   }
   const home = account?.home ?? own.homedir
   const environment = account === undefined ? parseEnvAssignments([]) : environmentOfUser(account)
-  // Only root can switch users. For other users, the load check has already refused a different `User=`.
-  if (isPrivileged || own.uid !== 0) return { home, environment }
   const gid = groupId ?? account?.groupId
   return {
     home,

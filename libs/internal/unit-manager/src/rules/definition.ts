@@ -92,8 +92,7 @@ export function readUnitDefinition(
     requiredBy: unitsListedInInstallKey(unitName, text, 'RequiredBy', specifiers),
   }
   if (timer !== undefined) return { ...base, kind: 'timer', timer }
-  if (type === 'service')
-    return { ...base, kind: 'service', service: readService(evaluation, `${specifiers.credentialsDir}/${unitName}`) }
+  if (type === 'service') return { ...base, kind: 'service', service: readService(evaluation, specifiers) }
   return { ...base, kind: 'plain' }
 }
 
@@ -117,7 +116,15 @@ function millisecondsOf(text: string): number | undefined {
 const defaultTimeoutMs = 90_000
 const signals = { kill: 9, term: 15 } as const
 
-function readService(evaluation: UnitEvaluation, credentialsDirectory: string) {
+const directoryKinds = [
+  ['Runtime', 'runtimeDir'],
+  ['State', 'stateDir'],
+  ['Cache', 'cacheDir'],
+  ['Logs', 'logsDir'],
+] as const
+
+function readService(evaluation: UnitEvaluation, specifiers: SpecifierContext) {
+  const credentialsDirectory = `${specifiers.credentialsDir}/${evaluation.unitName}`
   const service = settingsOf(evaluation, 'Service')
   const unit = settingsOf(evaluation, 'Unit')
   const commands = recordOf((key) => evaluation.commands.get(key) ?? [])
@@ -167,6 +174,14 @@ function readService(evaluation: UnitEvaluation, credentialsDirectory: string) {
     environmentFiles: evaluation.environmentFiles,
     /** `LoadCredential=`: the files to copy, and the unit's `$CREDENTIALS_DIRECTORY`. Absent without any. */
     credentials: files.length === 0 ? undefined : { directory: credentialsDirectory, files },
+    /** `StateDirectory=` and the like. Each of the `names` is relative to `base`. */
+    directories: directoryKinds.map(([kind, base]) => ({
+      kind,
+      base: specifiers[base] ?? '',
+      names: service.list(`${kind}Directory`),
+      mode: parseMode(service.text(`${kind}DirectoryMode`) ?? '') ?? 0o755,
+    })),
+    preservesRuntimeDirectory: service.flag('RuntimeDirectoryPreserve', false),
     passEnvironment: service.list('PassEnvironment'),
     /** `UnsetEnvironment=`: variable names, or `NAME=value` assignments that must match exactly. */
     unsetEnvironment: service.list('UnsetEnvironment'),
