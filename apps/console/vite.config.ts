@@ -23,6 +23,21 @@ const withoutOpenApiTexts: Plugin = {
   },
 }
 
+/**
+ * The entry of a library also exports code for Node, which the bundler drops if nothing uses it. The build fails if a
+ * module of Node is still imported after that.
+ */
+const withoutNodeModules: Plugin = {
+  name: 'without-node-modules',
+  enforce: 'pre',
+  resolveId: { filter: { id: /^node:/ }, handler: (id) => ({ id, external: true, moduleSideEffects: false }) },
+  generateBundle(_options, bundle) {
+    const imports = Object.values(bundle).flatMap((file) => (file.type === 'chunk' ? file.imports : []))
+    const ofNode = imports.find((id) => id.startsWith('node:'))
+    if (ofNode !== undefined) this.error(`the console uses code that imports ${ofNode}`)
+  },
+}
+
 /** The entry imports the app on demand, so that the worker starts first. The app's files must not wait for that. */
 const preloadApp: Plugin = {
   name: 'preload-app',
@@ -40,13 +55,13 @@ const preloadApp: Plugin = {
 /** `vite build` makes the files that fleetd serves; `vite build --mode playground` makes a folder for any web host. */
 export default defineConfig(({ mode }) => ({
   base: './',
-  plugins: [react(), mode === 'playground' && playgroundEntry, preloadApp, licences.page],
+  plugins: [react(), withoutNodeModules, mode === 'playground' && playgroundEntry, preloadApp, licences.page],
   // fleetd replaces the placeholder for each page.
   html: { cspNonce: 'NONCE' },
   resolve: { conditions: ['@cluster/source', ...defaultClientConditions] },
   worker: {
     format: 'es',
-    plugins: () => [withoutOpenApiTexts, licences.worker],
+    plugins: () => [withoutNodeModules, withoutOpenApiTexts, licences.worker],
     rolldownOptions: {
       checks: { ineffectiveDynamicImport: false },
       // The client loads the watch on demand, but the first screen always needs it.

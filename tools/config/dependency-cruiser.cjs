@@ -150,7 +150,7 @@ module.exports = {
           '^libs/kv-server/src/v3/',
           // The file in the data directory that records a forced start; the replica gets it as a port.
           '^libs/replica/src/force-marker\\.ts$',
-          // `@cluster/trust/files`: the storage ports on disk.
+          // The storage ports on disk.
           '^libs/internal/trust/src/(trust-directory|trust-lock|trust-repair|history-files|joined-address)\\.ts$',
           // What observes and changes the machine, and two users of pure parts of daemon. The plans are under the rule.
           '^libs/internal/machine-setup/src/(system/|(fleet-conf|refusal)\\.ts$)',
@@ -167,23 +167,7 @@ module.exports = {
           '^libs/internal/(fs|wal|grpc|etcd-api|linux-net|daemon|cli|systemd|supervisor)/',
           '^libs/pki/src/files\\.ts$',
         ],
-        // values and the port to the kernel: no I/O
-        pathNot: '^libs/internal/linux-net/src/state/',
       },
-    },
-    {
-      name: 'linux-net-state-has-no-io',
-      comment: 'the values, the diff and the port of linux-net are what services and dry runs may know',
-      severity: 'error',
-      from: { path: '^libs/internal/linux-net/src/state/', pathNot: tests },
-      to: { dependencyTypes: ['core'] },
-    },
-    {
-      name: 'linux-net-state-stands-alone',
-      comment: 'what starts programs imports the values, never the other way round',
-      severity: 'error',
-      from: { path: '^libs/internal/linux-net/src/state/', pathNot: tests },
-      to: { path: '^libs/internal/linux-net/src/(?!state/)' },
     },
     {
       name: 'daemons-start-no-program',

@@ -4,9 +4,9 @@
  */
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { needs } from '../bootstrap/needs.mjs'
-import { repository } from '../bootstrap/prepare.mjs'
+import { packages, repository } from '../bootstrap/prepare.mjs'
 import { filesOf, packagedCluster, systemSuites } from './system-suites.mjs'
 
 export const createNodesV2 = [
@@ -45,13 +45,21 @@ function packageTargets(root, folder) {
   const inPackage = (command) => ({ command: `NODE_EXTRA_CA_CERTS= ${command}`, options: { cwd: root } })
   const config = relative(root, 'tools/config')
   const tsup = `node ${config}/run-tsup.cjs`
-  const libraryBuild = root.startsWith('libs/') && inPackage(`${tsup} --config ${config}/tsup.config.ts`)
+  const libraryBuild = dirname(root) === 'libs' && inPackage(`${tsup} --config ${config}/tsup.config.ts`)
   const build = existsSync(join(folder, 'tsup.config.ts')) ? inPackage(tsup) : libraryBuild
   return {
-    ...(build && { build }),
+    ...(build && { build: { ...build, dependsOn: programsNeededBy(folder) } }),
     typecheck: inPackage('tsc -p .'),
     test: inPackage(`vitest run --config ${config}/vitest.config.ts`),
   }
+}
+
+/** The builds that must come first. Libraries are bundled from their sources, so only apps and tools count. */
+function programsNeededBy(folder) {
+  const { dependencies, devDependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+  const isProgram = (name) => packages.some((one) => !one.startsWith('libs/') && name === `@cluster/${basename(one)}`)
+  const needed = Object.keys({ ...dependencies, ...devDependencies }).filter(isProgram)
+  return needed.length === 0 ? [] : [buildOf(...needed)]
 }
 
 const rootTargets = () =>

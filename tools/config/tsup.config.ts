@@ -1,16 +1,17 @@
 /**
- * How every library is built: one ESM file for each of its `exports`, the types beside them, and the licence.
+ * How a public library is built: one ESM file for each of its published `exports`, the types beside them, and the licence.
  *
- * A package of ours that the library imports but does not list in `dependencies` is bundled, with its types. That is
- * how a library uses a private package, or a small part of a large one (docs/decisions/029-public-api.md).
+ * The build bundles all code of this repository that the library uses, so no public package installs another. Other
+ * people's packages stay outside, and must be in `dependencies` (docs/decisions/029-public-api.md).
  */
 import { execFileSync } from 'node:child_process'
-import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire, isBuiltin } from 'node:module'
-import { dirname, join, relative, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
+import glob from 'fast-glob'
 import { defineConfig, type Options } from 'tsup'
 
-type Target = { readonly '@cluster/source'?: string; readonly types?: string; readonly default?: string }
+type Target = { readonly '@cluster/source'?: string; readonly default?: string }
 type Manifest = {
   readonly name: string
   readonly exports: Readonly<Record<string, Target>>
@@ -19,10 +20,17 @@ type Manifest = {
 }
 
 const readManifest = (folder: string): Manifest => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
-const repository = process.cwd().replace(/\/libs\/(internal\/)?[^/]+$/, '')
 const manifest = readManifest('.')
-const targets = Object.values(manifest.exports)
 const installed = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies })
+
+/** The source file of each built file's name. An entry with only a source is for this repository, and is not built. */
+const entries: Readonly<Record<string, string>> = Object.fromEntries(
+  Object.values(manifest.exports).flatMap(({ default: built, '@cluster/source': source }) =>
+    built && source ? [[built.slice('./dist/'.length, -'.js'.length), source]] : [],
+  ),
+)
+
+const isOurs = (specifier: string): boolean => /^(\.|\/|@cluster\/)/.test(specifier)
 
 const isInstalled = (specifier: string): boolean =>
   isBuiltin(specifier) || installed.some((name) => specifier === name || specifier.startsWith(`${name}/`))
@@ -30,93 +38,104 @@ const isInstalled = (specifier: string): boolean =>
 const notInstalled = (specifier: string): string =>
   `${manifest.name} needs ${specifier}, which it cannot bundle: add its package to "dependencies"`
 
-/** Keeps npm packages and lazily loaded files of bundled packages out, and fails if the library needs one after all. */
+/** Keeps other people's packages out, and fails if the library needs one that it does not install. */
 const bundleOnlyOurs: NonNullable<Options['esbuildPlugins']>[number] = {
   name: 'bundle-only-ours',
   setup({ onResolve, onEnd }) {
-    onResolve({ filter: /./ }, ({ kind, path, importer }) => {
-      if (kind === 'entry-point') return undefined
-      if (!path.startsWith('.'))
-        return path.startsWith('@cluster/') ? undefined : { path, external: true, sideEffects: false }
-      // esbuild makes a chunk for every dynamic import, even for one in code that it drops.
-      const isForeign = kind === 'dynamic-import' && relative('.', importer).startsWith('..')
-      return isForeign ? { path: resolve(dirname(importer), path), external: true } : undefined
+    onResolve({ filter: /./ }, ({ kind, path }) =>
+      kind === 'entry-point' || isOurs(path) ? undefined : { path, external: true, sideEffects: false },
+    )
+    onEnd((result) => {
+      const outputs = result.metafile?.outputs ?? {}
+      const roots = Object.keys(outputs).filter((file) => file.slice('dist/'.length, -'.js'.length) in entries)
+      // esbuild makes a chunk for every dynamic import, even for one in code that it drops. The loop visits what it adds.
+      const reachable = new Set(roots)
+      for (const file of reachable)
+        for (const { external, path } of outputs[file]?.imports ?? []) if (!external) reachable.add(path)
+      const kept = new Set([...reachable].flatMap((file) => [resolve(file), resolve(`${file}.map`)]))
+      result.outputFiles = result.outputFiles?.filter(({ path }) => kept.has(path))
+      const imports = [...reachable].flatMap((file) => outputs[file]?.imports ?? [])
+      const missing = imports.filter(({ external, path }) => external && !isInstalled(path))
+      return { errors: [...new Set(missing.map(({ path }) => path))].map((path) => ({ text: notInstalled(path) })) }
     })
-    onEnd(({ metafile }) => ({
-      errors: Object.values(metafile?.outputs ?? {})
-        .flatMap(({ imports }) => imports)
-        .filter(({ external, path }) => external && !isInstalled(path))
-        .map(({ path }) => ({ text: notInstalled(path) })),
-    }))
   },
 }
 
 /**
  * Modules that get a chunk of their own, with what they import. A user's bundler drops unused files, but cannot drop
- * tables that a used file builds at load. These are the parts of unit-file that placing plain data
- * with the scheduler needs.
+ * tables that a used file builds at load. These are the parts of the scheduler that place plain data.
  */
-const splitPoints = manifest.name === '@cluster/unit-file' ? ['go-glob', 'fleet-name', 'requirements'] : []
+const splitPoints = manifest.name === '@cluster/scheduler' ? ['src/plan-cluster.ts', 'src/unit-from.ts'] : []
 
 export default defineConfig({
-  entry: Object.fromEntries([
-    ...targets.flatMap(({ default: built, '@cluster/source': source }) =>
-      built && source ? [[built.slice('./dist/'.length, -'.js'.length), source]] : [],
-    ),
-    ...splitPoints.map((name) => [`split-${name}`, `src/fleet/${name}.ts`]),
-  ]),
+  entry: { ...entries, ...Object.fromEntries(splitPoints.map((file, at) => [`split-${at}`, file])) },
   format: 'esm',
   target: 'node20',
   sourcemap: true,
   clean: true,
+  noExternal: [/./],
   esbuildPlugins: [bundleOnlyOurs],
   esbuildOptions(options) {
     options.conditions = ['@cluster/source']
   },
   onSuccess: async () => {
-    copyFileSync(join(repository, 'LICENSE'), 'dist/LICENSE')
-    emitTypes()
+    copyFileSync('../../LICENSE', 'dist/LICENSE')
+    await bundleTypes()
   },
 })
 
-/** By the compiler itself, which takes a tenth of the time that a bundler of types takes; they are checked elsewhere. */
-function emitTypes(): void {
-  const emitted = 'dist/emitted'
-  // The shared configuration finds the sources relative to the folder of this one.
-  const config = {
-    extends: join(repository, 'tools/config/tsconfig.types.json'),
-    compilerOptions: { outDir: 'emitted' },
-  }
-  writeFileSync('dist/tsconfig.json', JSON.stringify(config))
-  const compiler = createRequire(import.meta.url).resolve('@typescript/native/package.json')
-  execFileSync(process.execPath, [compiler.replace('package.json', 'bin/tsc'), '-p', 'dist'], { stdio: 'inherit' })
-  rmSync('dist/tsconfig.json')
-  const copied = new Set<string>()
-  for (const { types } of targets) if (types) copyTypes(join(emitted, relative('dist', types)), join(types), copied)
-  rmSync(emitted, { recursive: true })
+/** The source file of each entry of each library, by its specifier. */
+function sourcesBySpecifier(): ReadonlyMap<string, string> {
+  return new Map(
+    glob.sync(['../*/package.json', '../internal/*/package.json']).flatMap((file) => {
+      const { name, exports } = readManifest(dirname(file))
+      return Object.entries(exports).flatMap(([subpath, { '@cluster/source': source }]) =>
+        source ? [[name + subpath.slice(1), resolve(dirname(file), source)] as const] : [],
+      )
+    }),
+  )
 }
 
-/** Copies a declaration file and those that it imports. The files of bundled packages go to `dist/bundled/NAME`. */
-function copyTypes(from: string, to: string, copied: Set<string>): void {
-  if (copied.has(to)) return
-  copied.add(to)
-  const imports = /(?<=^(?:import|export)\b.* from ['"]|^import ['"]|\bimport\(['"])[^'"]+/gm
-  const text = readFileSync(from, 'utf8').replace(imports, (specifier) => {
-    if (isInstalled(specifier)) return specifier
-    if (specifier.startsWith('.')) {
-      const file = specifier.replace(/\.[jt]s$/, '.d.ts')
-      copyTypes(join(dirname(from), file), join(dirname(to), file), copied)
-      return specifier
-    }
-    const [, name, subpath] = /^@cluster\/([^/]+)(.*)/.exec(specifier) ?? []
-    const types = name && readManifest(join(repository, 'node_modules/@cluster', name)).exports[`.${subpath}`]?.types
-    if (!name || !types) throw new Error(notInstalled(specifier))
-    const bundled = join('dist/bundled', name, relative('dist', types))
-    copyTypes(join(repository, 'node_modules/@cluster', name, types), bundled, copied)
-    return relative(dirname(to), bundled)
-      .replace(/^(?!\.)/, './')
-      .replace(/\.d\.ts$/, '.js')
+/**
+ * Writes the declarations that the entries reach, and no others. The native compiler emits them without checking, which
+ * lint does; a bundler of types that compiles the sources itself takes ten times as long.
+ */
+async function bundleTypes(): Promise<void> {
+  const [libs, emitted, sources] = [resolve('..'), resolve('dist/emitted'), sourcesBySpecifier()]
+  // The compiler emits nothing for a file that it finds through node_modules.
+  const paths = Object.fromEntries([...sources].map(([specifier, file]) => [specifier, [file]]))
+  const config = {
+    extends: '../../../tools/config/tsconfig.types.json',
+    compilerOptions: { rootDir: libs, outDir: emitted, paths },
+    files: Object.values(entries).map((file) => resolve(file)),
+  }
+  writeFileSync('dist/tsconfig.json', JSON.stringify(config))
+  const require = createRequire(import.meta.url)
+  const compiler = require.resolve('@typescript/native/package.json').replace('package.json', 'bin/tsc')
+  execFileSync(process.execPath, [compiler, '-p', 'dist'], { stdio: 'inherit' })
+  rmSync('dist/tsconfig.json')
+
+  const declarationOf = (source: string): string => source.replace(libs, emitted).replace(/\.[jt]s$/, '.d.ts')
+  // run-tsup.cjs has put a placeholder there.
+  delete require.cache[require.resolve('typescript')]
+  const { rollup }: typeof import('rollup') = require('rollup')
+  const { dts }: typeof import('rollup-plugin-dts') = require('rollup-plugin-dts')
+  const resolveId = (specifier: string, importer = ''): string =>
+    declarationOf(sources.get(specifier) ?? resolve(dirname(importer.replace(emitted, libs)), specifier))
+  const bundle = await rollup({
+    input: Object.fromEntries(Object.entries(entries).map(([name, source]) => [name, resolve(source)])),
+    external: (specifier) => !isOurs(specifier),
+    treeshake: { moduleSideEffects: false },
+    plugins: [{ name: 'emitted-declarations', resolveId }, dts()],
+    logLevel: 'silent',
   })
-  mkdirSync(dirname(to), { recursive: true })
-  writeFileSync(to, text)
+  const { output } = await bundle.write({
+    dir: 'dist',
+    entryFileNames: '[name].d.ts',
+    chunkFileNames: 'types-[hash].d.ts',
+  })
+  rmSync(emitted, { recursive: true })
+  const imports = output.flatMap((file) => (file.type === 'chunk' ? file.imports : []))
+  const missing = imports.find((specifier) => !specifier.endsWith('.d.ts') && !isInstalled(specifier))
+  if (missing !== undefined) throw new Error(notInstalled(missing))
 }

@@ -4,6 +4,8 @@ import { existsSync, readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import type { Io } from '@cluster/cli'
 import {
+  addressEnvVariable,
+  addressPlaceholders,
   type CloudConfigFinding,
   listRequirements,
   type MachineAddresses,
@@ -11,9 +13,7 @@ import {
   redactUrls,
   withImplicitSteps,
 } from '@cluster/cloud-config'
-import { addressEnvVariable, addressPlaceholders } from '@cluster/cloud-config/internal'
-import { backoffMs, type Clock } from '@cluster/prelude'
-import { messageOf } from '@cluster/prelude/internal'
+import { backoffMs, type Clock, messageOf } from '@cluster/prelude'
 import { applySteps } from './apply-steps.ts'
 import { type CloudinitSettings, help, readFlags } from './flags.ts'
 import type { RunProgram } from './host.ts'

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 import { expect, it, onTestFinished } from 'vitest'
 import { createHttpGet } from './http-get.ts'
 

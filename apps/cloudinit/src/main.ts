@@ -1,6 +1,6 @@
 /** Entry point of cloudinit and coreos-cloudinit: connects the program to the real process. */
 import { createProcessIo } from '@cluster/cli'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 import { runCloudinit } from './cloudinit.ts'
 import { runProgram } from './host.ts'
 

@@ -1,8 +1,7 @@
 /** Runs the peer path check in the first overlay network that has a lease for the peer; else throws the last error. */
 
 import type { PeerCheckReport } from '@cluster/flannel'
-import { isClusterError } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert, isClusterError } from '@cluster/prelude'
 export async function checkPeerInAnyNetwork<Network>(
   [network, ...others]: readonly Network[],
   check: (network: Network) => Promise<PeerCheckReport>,

@@ -1,7 +1,6 @@
 /** Creates the store client from the configuration: TLS files, password and endpoints. */
 import { readFile } from 'node:fs/promises'
-import { readReloadableTlsFiles } from '@cluster/http'
-import { defaultCrlFileForCa } from '@cluster/http/internal'
+import { defaultCrlFileForCa, readReloadableTlsFiles } from '@cluster/http'
 import { connectEtcd, type EtcdApiVersionFile, type EtcdStore } from '@cluster/kv-client'
 import type { Logger } from '@cluster/prelude'
 import type { StoreConfig } from './config.ts'

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { foundCluster, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { foundCluster, resolveTrustDirectoryPaths } from '@cluster/trust'
 import { expect, it, onTestFinished } from 'vitest'
 import { chooseExternal } from './external.ts'
 

@@ -1,13 +1,13 @@
 /** Finds the external interface and logs it with flannel's messages (docs/rules/flannel.md §6). */
 
 import { existsSync } from 'node:fs'
-import { hasHostAddress } from '@cluster/daemon/system'
+import { hasHostAddress } from '@cluster/daemon'
 import type { ExternalInterfaceFinder } from '@cluster/flannel'
 import { findExternalInterface, LinuxNetError } from '@cluster/linux-net'
 import type { Logger } from '@cluster/prelude'
-import { ipAddressScope } from '@cluster/prelude/internal'
-import { systemClock } from '@cluster/prelude/system'
+import { ipAddressScope, systemClock } from '@cluster/prelude'
 import { formatIp4 } from '@cluster/subnet'
+import { readJoinedAddress } from '@cluster/trust'
 import type { FlanneldConfig } from './config.ts'
 
 type External = FlanneldConfig['external']
@@ -22,7 +22,7 @@ export const externalDeadlineMs = (external: External): number => (hasJoined(ext
 export async function chooseExternal(external: External) {
   const configured = external.publicIp === undefined ? undefined : formatIp4(external.publicIp)
   const joined = hasJoined(external)
-    ? await (await import('@cluster/trust/files')).readJoinedAddress({ trustDir: external.trustDir, peerAddress: '' })
+    ? await readJoinedAddress({ trustDir: external.trustDir, peerAddress: '' })
     : undefined
   if (joined === undefined || ipAddressScope(joined.address) === 'host')
     return { names: external.names, publicIp: configured }

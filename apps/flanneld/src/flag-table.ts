@@ -4,7 +4,7 @@
  */
 
 import { booleanFlag, defineFlag, type Flag, integerFlag, listFlag, repeatedFlag, stringFlag } from '@cluster/cli'
-import { secretFlag } from '@cluster/daemon/flags'
+import { secretFlag } from '@cluster/daemon'
 import { err, ok } from '@cluster/prelude'
 import { defaultNetworkPrefix, defaultSubnetFile, flannelDefaults } from '@cluster/subnet/internal'
 

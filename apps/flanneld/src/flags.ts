@@ -1,7 +1,7 @@
 /** Reads flanneld's flags and environment, with flannel's error messages. Pure. */
 import { type CommandSummary, type Flag, type FlagSetting, flagName, type ParsedFlags } from '@cluster/cli'
-import { type ConfigInput, type GoFlagNotice, type GoFlagsResult, readGoStyleFlags } from '@cluster/daemon/flags'
-import { nearestWord } from '@cluster/prelude/internal'
+import { type ConfigInput, type GoFlagNotice, type GoFlagsResult, readGoStyleFlags } from '@cluster/daemon'
+import { nearestWord } from '@cluster/prelude'
 import { daemonFlags, environmentPrefix, flagGroups, ignoredFlags, unsupportedFlags } from './flag-table.ts'
 
 /** The value of every flag, and where it comes from. */

@@ -1,7 +1,7 @@
 /** The interfaces that let subcommands reach etcd and the kernel when no daemon runs. Implementations load lazily. */
 import type { ExternalInterfaceFinder } from '@cluster/flannel'
 import type { EtcdStore } from '@cluster/kv-client'
-import type { Kernel } from '@cluster/linux-net/state'
+import type { Kernel } from '@cluster/net-state'
 import { silentLogger } from '@cluster/prelude'
 import type { FlanneldConfig, StoreConfig } from './config.ts'
 

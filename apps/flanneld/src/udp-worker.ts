@@ -1,2 +1,4 @@
 /** Entry point of the udp backend's worker thread, bundled next to the program. */
-import '@cluster/linux-net/udp-tunnel-worker'
+import { runUdpTunnelWorker } from '@cluster/linux-net'
+
+runUdpTunnelWorker()

@@ -2,9 +2,7 @@
 
 import { flagName, type Invocation } from '@cluster/cli'
 import type { ReadOverlayOptions } from '@cluster/flannel'
-import { type Handle, isClusterError, type Random } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
+import { assert, type Handle, isClusterError, type Random, systemClock, systemRandom } from '@cluster/prelude'
 import { parseEnvFile } from '@cluster/subnet/internal'
 import * as v from 'valibot'
 import { queryDaemon } from './ask-daemon.ts'

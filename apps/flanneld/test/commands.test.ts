@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { memoryIo, runCommandLine } from '@cluster/cli'
-import { emptyNetworkState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/net-state'
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import { createModelKernel, type ModelKernel } from '@cluster/testing/model-kernel'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'

@@ -2,8 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { isAbsolute, join } from 'node:path'
-import { defaultEndpoint } from '@cluster/fleet-api'
-import { defaultStateDirectory } from '@cluster/fleet-api/internal'
+import { defaultEndpoint, defaultStateDirectory } from '@cluster/fleet-api'
 import type { CommandContext } from './context.ts'
 
 /** The name that stands for no context: the fleetd of this machine. */

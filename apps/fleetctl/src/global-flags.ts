@@ -1,9 +1,8 @@
 /** The flags that every command of fleetctl accepts. */
 
 import { booleanFlag, type FlagValues, numberFlag, type ParsedFlags, stringFlag } from '@cluster/cli'
-import { defaultPrefix } from '@cluster/fleet/internal'
-import { defaultEndpoint } from '@cluster/fleet-api'
-import { defaultSupervisorDirectory } from '@cluster/fleet-api/internal'
+import { defaultPrefix } from '@cluster/fleet'
+import { defaultEndpoint, defaultSupervisorDirectory } from '@cluster/fleet-api'
 
 export const globalFlags = {
   caFile: stringFlag({ placeholder: 'FILE', help: 'Trust a server certified by this authority' }),

@@ -1,7 +1,7 @@
 /** Opens the client of a context. Loaded on demand, because most machines have none. */
 
 import type { ConnectionOptions, FleetClient } from '@cluster/fleet-api'
-import { connectSession } from '@cluster/fleet-api/remote'
+import { connectSession } from '@cluster/fleet-api'
 import { describeError, type Handle } from '@cluster/prelude'
 import { contextsPath, isClusterMachine, localContextName } from './choose-context.ts'
 import type { CommandContext } from './context.ts'

@@ -1,7 +1,6 @@
 /** Creates the client of fleetd from the global flags. Source: docs/rules/fleet.md §10.1. */
 
-import type { FleetClient } from '@cluster/fleet-api'
-import { defaultStoreEndpoint } from '@cluster/fleet-api/internal'
+import { defaultStoreEndpoint, type FleetClient } from '@cluster/fleet-api'
 import { withMachineLabels } from '@cluster/fleet-ops/internal'
 import type { ClientTls } from '@cluster/http'
 import type { Handle } from '@cluster/prelude'

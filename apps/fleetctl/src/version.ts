@@ -1,4 +1,4 @@
-import { programVersion } from '@cluster/prelude/internal'
+import { programVersion } from '@cluster/prelude'
 
 /** A release sets it, together with the one in package.json. */
 const sourceVersion = '0.1.0'

@@ -1,9 +1,8 @@
 import { FleetApiError } from '@cluster/fleet-api'
 import { HttpError } from '@cluster/http'
 import { parseSavedMembers } from '@cluster/kv-client/internal'
-import { checkHost, type HostProbe } from '@cluster/machine-setup/doctor'
-import { parseFleetConf } from '@cluster/machine-setup/fleet-conf'
-import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { checkHost, type HostProbe, parseFleetConf } from '@cluster/machine-setup'
+import { resolveTrustDirectoryPaths } from '@cluster/trust'
 import { expect, it } from 'vitest'
 
 const files: Readonly<Record<string, string>> = {

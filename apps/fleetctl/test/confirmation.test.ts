@@ -1,7 +1,7 @@
 /** Every command either follows the rule for confirmation, or is listed here with the reason why it need not. */
 
 import { confirmationFlags, loadAllCommands } from '@cluster/cli'
-import { routes } from '@cluster/fleet-api/internal'
+import { routes } from '@cluster/fleet-api'
 import { expect, it } from 'vitest'
 import { fleetctl } from '../src/fleetctl.ts'
 import type { FleetctlOptions } from './run-fleetctl.ts'

@@ -1,6 +1,12 @@
 /** Three store members and an agent with fleetd's default timing, and the faults that `status` has to report. */
-import type { FleetCertificate, FleetStoreConflict, FleetStoreMember } from '@cluster/fleet-api'
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+
+import {
+  createFleetClient,
+  createInProcessTransport,
+  type FleetCertificate,
+  type FleetStoreConflict,
+  type FleetStoreMember,
+} from '@cluster/fleet-api'
 import { createTestCluster, createTestMachine, type TestMachine, testMachineId } from '@cluster/testing/internal'
 import type { FleetctlOptions } from './run-fleetctl.ts'
 import { fleetctlIn, worldAround } from './world.ts'

@@ -1,4 +1,5 @@
 /** `fleetctl image save`, with scripts in place of podman and docker. The suite `local-images` has the real ones. */
+
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
@@ -16,8 +17,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { openDirectory } from '@cluster/fleet-ops/internal/node'
-import { assert } from '@cluster/prelude/internal'
-import { blobPathOf, readOciLayout } from '@cluster/rollout/internal'
+import { assert } from '@cluster/prelude'
+import { blobPathOf, readOciLayout } from '@cluster/rollout'
 import { beforeEach, expect, it } from 'vitest'
 import { createComputer, fleetctlWith } from './run-fleetctl.ts'
 

@@ -3,8 +3,13 @@
  * kind. A remedy that needs a real machine is typed by a test of the lab, which its entry names.
  */
 import { readFileSync } from 'node:fs'
-import { createKeyspace, createRegistry } from '@cluster/fleet'
-import { awaitAgents, removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
+import {
+  awaitAgents,
+  createKeyspace,
+  createRegistry,
+  removeMachineRecords,
+  storeCertifiedAddresses,
+} from '@cluster/fleet'
 import type { FleetCertificate } from '@cluster/fleet-api'
 import { type ClusterProblem, createFleetOps, type ProblemKind, problemKinds } from '@cluster/fleet-ops/internal'
 import { createFakeAgeCipher, testMachineId } from '@cluster/testing/internal'

@@ -6,23 +6,24 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { jsonResponse, readText, readTlsFiles, serve } from '@cluster/http'
 import { openStore } from '@cluster/kv-server'
-import { parseFleetConf } from '@cluster/machine-setup/fleet-conf'
-import { filesBesideStore } from '@cluster/machine-setup/internal/layout'
+import { filesBesideStore, parseFleetConf } from '@cluster/machine-setup'
 import { readCertificate } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
-import { seededRandom, silentLogger } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { seededRandom, silentLogger, systemClock } from '@cluster/prelude'
 import { threeFreePorts } from '@cluster/testing/support/free-port'
-import { createJoinHandler, type JoinMember, openTrustMember, readJoinToken } from '@cluster/trust'
-import { ageCipher } from '@cluster/trust/age'
 import {
+  ageCipher,
   createBackupDirectory,
   createFileCredentialStorage,
+  createJoinHandler,
   createMachineCsr,
   foundCluster,
+  type JoinMember,
+  openTrustMember,
+  readJoinToken,
   resolveTrustDirectoryPaths,
   writeMachineCredentials,
-} from '@cluster/trust/files'
+} from '@cluster/trust'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { FleetctlOptions } from './run-fleetctl.ts'
 import { expectNoChangeUnconfirmed } from './unconfirmed.ts'

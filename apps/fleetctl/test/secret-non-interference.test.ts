@@ -1,6 +1,7 @@
 /** Two clusters that differ only in a secret must look alike. The routes come from the route table, the keys from the store. */
+
 import { createKeyspace, type FleetOptions } from '@cluster/fleet'
-import { type Route, type RouteName, routes } from '@cluster/fleet-api/internal'
+import { type Route, type RouteName, routes } from '@cluster/fleet-api'
 import { createTestCluster, testMachineId } from '@cluster/testing/internal'
 import { createApiRequest, readApiResponse } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'

@@ -1,7 +1,6 @@
 /** `fleetctl secret`, as an operator types it, against the real leader and agents. The cipher is the fake one. */
 import { createHash } from 'node:crypto'
-import { createKeyspace, createRegistry } from '@cluster/fleet'
-import { removeMachineRecords } from '@cluster/fleet/internal'
+import { createKeyspace, createRegistry, removeMachineRecords } from '@cluster/fleet'
 import type { FleetSecrets } from '@cluster/fleet-api'
 import type { Kv } from '@cluster/kv'
 import { buildRevision, createSourceTree } from '@cluster/rollout'

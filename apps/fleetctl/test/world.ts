@@ -1,6 +1,7 @@
 /** fleetctl's computer and a test cluster of three machines: the real engine, agents and API, in virtual time. */
+
 import { type FleetLogLine, parseEndpoint } from '@cluster/fleet-api'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import { createSerialQueue } from '@cluster/prelude'
 import { createTestCluster, type TestCluster } from '@cluster/testing/internal'
 import { expect, onTestFinished } from 'vitest'
 import { type AnyWorld, createComputer, type FleetctlOptions, fleetctlWith, type Outcome } from './run-fleetctl.ts'

@@ -3,7 +3,7 @@
  * client would otherwise wait until its timeout, and learn nothing.
  */
 import { redactUrlCredentials } from '@cluster/daemon'
-import { encodeWarningHeader, errorCodeHeader, renderError } from '@cluster/fleet-api/internal'
+import { encodeWarningHeader, errorCodeHeader, renderError } from '@cluster/fleet-api'
 import type { Handler, HttpRequest, HttpResponse } from '@cluster/http'
 import { describeError, isClusterError } from '@cluster/prelude'
 

@@ -2,10 +2,9 @@
 import { appendFile, lstat, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { AuditEntry } from '@cluster/fleet'
-import { isAccessDenied } from '@cluster/fleet/internal'
+import { isAccessDenied } from '@cluster/fleet'
 import { ensureDirectoryAsync } from '@cluster/fs'
-import { type Clock, describeError, type Logger } from '@cluster/prelude'
-import { excerpt } from '@cluster/prelude/internal'
+import { type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
 
 /**
  * Limit on logged denials per user, and for all unauthenticated clients together. Without it, denied requests could

@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import type { FleetOptions } from '@cluster/fleet'
 import type { StoreMembersApi } from '@cluster/kv-server'
-import { siblingUrl } from '@cluster/trust/internal/ports'
+import { siblingUrl } from '@cluster/trust'
 import type { FleetdConfig } from './config.ts'
 
 /** Returns undefined unless this machine is a member of a cluster that has its own CA. */

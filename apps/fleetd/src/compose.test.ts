@@ -2,8 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type DaemonLifecycle, readConfig } from '@cluster/daemon'
-import { isSystemdRestartingService } from '@cluster/daemon/system'
+import { type DaemonLifecycle, isSystemdRestartingService, readConfig } from '@cluster/daemon'
 import { createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
 import { silentLogger } from '@cluster/prelude'
 import { createFakeSystemd, testMachineId } from '@cluster/testing/internal'
@@ -66,7 +65,7 @@ it('fleet can tell a restart of fleetd from a shutdown and from a reboot', async
   writeFileSync(join(folder, 'boot-id'), '01234567-89ab-cdef-0123-456789abcdef\n')
   const { isRestarting, shutdown, machine, records } = await fleetOptions({})
   expect(isRestarting).toBe(isSystemdRestartingService)
-  using isShuttingDown = vi.spyOn(await import('@cluster/daemon/system'), 'isSystemdShuttingDown')
+  using isShuttingDown = vi.spyOn(await import('@cluster/daemon'), 'isSystemdShuttingDown')
   for (const answer of [true, false]) {
     isShuttingDown.mockResolvedValue(answer)
     expect(await shutdown?.isUnderWay()).toBe(answer)
@@ -77,7 +76,7 @@ it('fleet can tell a restart of fleetd from a shutdown and from a reboot', async
 })
 
 it('the removal of the package counts as a shutdown', async () => {
-  using _system = vi.spyOn(await import('@cluster/daemon/system'), 'isSystemdShuttingDown').mockResolvedValue(false)
+  using _system = vi.spyOn(await import('@cluster/daemon'), 'isSystemdShuttingDown').mockResolvedValue(false)
   const { shutdown } = await fleetOptions({})
   writeFileSync(join(folder, 'removing'), '')
   expect(await shutdown?.isUnderWay()).toBe(true)

@@ -4,32 +4,41 @@ import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import { createProcessMetrics, createSystemdNotifier, type DaemonError, type DaemonLifecycle } from '@cluster/daemon'
-import { isSystemdRestartingService, isSystemdShuttingDown } from '@cluster/daemon/system'
-import { zoneFilePath } from '@cluster/dns/internal/zone'
-import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
-import { watchProbeIntervalMs } from '@cluster/fleet/internal'
-import { withConsole } from '@cluster/fleet-api/internal/console'
+import {
+  createProcessMetrics,
+  createSystemdNotifier,
+  type DaemonError,
+  type DaemonLifecycle,
+  isSystemdRestartingService,
+  isSystemdShuttingDown,
+} from '@cluster/daemon'
+import { zoneFilePath } from '@cluster/dns'
+import { createFleet, type Fleet, type StoreMembers, watchProbeIntervalMs } from '@cluster/fleet'
+import { withConsole } from '@cluster/fleet-api'
 import { createFileSetDirectory, createSecretSetDirectory } from '@cluster/fs'
-import { readReloadableTlsFiles, withGzip } from '@cluster/http'
-import { defaultCrlFileForCa } from '@cluster/http/internal'
+import { defaultCrlFileForCa, readReloadableTlsFiles, withGzip } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import { splitApiPrefix, withApiPrefix } from '@cluster/kv-client/internal'
 import type { StoreDump, StoreMembersApi } from '@cluster/kv-server'
-import { trustFiles } from '@cluster/machine-setup/internal/layout'
-import { describeError, type Logger } from '@cluster/prelude'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
+import { trustFiles } from '@cluster/machine-setup'
+import { describeError, type Logger, systemClock, systemRandom } from '@cluster/prelude'
 import { architectureKey } from '@cluster/scheduler/internal'
-import { readProcessJournal } from '@cluster/supervisor'
 import {
   createProcessStreamPorts,
   processFileSetsDirectory,
   processSecretSetsDirectory,
-} from '@cluster/supervisor/internal'
-import { type DbusUnitManager, openDbusUnitManager, readJournal } from '@cluster/systemd'
-import { createDataJobs, scanJournal, stopOrphanedContainers } from '@cluster/systemd/internal'
-import type { FencedStore } from '@cluster/trust/internal'
+  readProcessJournal,
+} from '@cluster/supervisor'
+import {
+  createDataJobs,
+  type DbusUnitManager,
+  openDbusUnitManager,
+  readJournal,
+  scanJournal,
+  stopOrphanedContainers,
+} from '@cluster/systemd'
+import type { FencedStore } from '@cluster/trust'
 import { fileSetsDirectory, secretSetsDirectory } from '@cluster/unit-file/internal'
 import type { ProbingUnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'

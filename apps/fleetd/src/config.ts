@@ -22,9 +22,8 @@ import {
   quotedListFlag,
   secretFlag,
 } from '@cluster/daemon'
-import { createKeyspace, fleetDefaults } from '@cluster/fleet'
-import { defaultLargeFileQuotaBytes, defaultPrefix } from '@cluster/fleet/internal'
-import { defaultConfigFile, defaultStoreEndpoint, defaultSupervisorDirectory } from '@cluster/fleet-api/internal'
+import { createKeyspace, defaultLargeFileQuotaBytes, defaultPrefix, fleetDefaults } from '@cluster/fleet'
+import { defaultConfigFile, defaultStoreEndpoint, defaultSupervisorDirectory } from '@cluster/fleet-api'
 import { isLocalOnly, parseListenAddress } from '@cluster/http'
 import { localStoreSockets } from '@cluster/kv-client/internal'
 import { err, ok } from '@cluster/prelude'
@@ -34,7 +33,7 @@ import { metadataWarnings } from '@cluster/scheduler/internal'
 import { parseNet4 } from '@cluster/subnet'
 import { defaultNetworkPrefix, findSourceNetworkProblem } from '@cluster/subnet/internal'
 import { parseCapacity, renderAmount, renderAmounts } from '@cluster/unit-file/internal'
-import { defaultUnitsDirectory } from '@cluster/unit-manager/internal'
+import { defaultUnitsDirectory } from '@cluster/unit-manager'
 import { version } from './version.ts'
 
 const unitManagers = ['systemd', 'process'] as const

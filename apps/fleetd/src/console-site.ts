@@ -1,7 +1,7 @@
 /** Whether this fleetd serves the console, and the files that its build has put beside it. */
 import { readdir, readFile } from 'node:fs/promises'
 import { join, relative } from 'node:path'
-import type { ConsoleFile, ConsoleSite } from '@cluster/fleet-api/internal/console'
+import type { ConsoleFile, ConsoleSite } from '@cluster/fleet-api'
 import type { FleetdConfig } from './config.ts'
 
 /** A page acts with the rights of its reader, so it must not come from an agent, which has fewer. */

@@ -1,5 +1,5 @@
 /** Connects each kind of health check to the adapter that runs it. */
-import { probeHttpServer, probeTcpServer } from '@cluster/http/internal'
+import { probeHttpServer, probeTcpServer } from '@cluster/http'
 import type { HealthProber, ProbingUnitManager } from '@cluster/unit-manager'
 
 /** `http` and `tcp` run in this process; `exec` runs in the unit manager. */

@@ -6,11 +6,10 @@ import { createKeyspace, type FleetOptions } from '@cluster/fleet'
 import type { Handler, HttpClient } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { basicAuthorization } from '@cluster/kv-client/internal'
-import { filesBesideStore, trustFiles } from '@cluster/machine-setup/internal/layout'
-import { describeError, type Logger } from '@cluster/prelude'
-import { systemClock as clock } from '@cluster/prelude/system'
-import { createFileCredentialStorage, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { filesBesideStore, trustFiles } from '@cluster/machine-setup'
+import { systemClock as clock, describeError, type Logger } from '@cluster/prelude'
 import {
+  createFileCredentialStorage,
   createHistoryTransport,
   createStoreGuard,
   type FencedStore,
@@ -22,7 +21,8 @@ import {
   openMemberHistoryFiles,
   openSeenHistoryFile,
   readConflicts,
-} from '@cluster/trust/internal'
+  resolveTrustDirectoryPaths,
+} from '@cluster/trust'
 import type { UnitManager } from '@cluster/unit-manager'
 import type { ApiGate } from './api-gate.ts'
 import type { FleetdConfig } from './config.ts'

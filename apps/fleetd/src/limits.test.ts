@@ -1,6 +1,6 @@
 /** What docs/store.md says of values in the store is what their readers hold to. */
 import { readFileSync } from 'node:fs'
-import { registryLimits } from '@cluster/fleet/internal'
+import { registryLimits } from '@cluster/fleet'
 import { responseSizeBytesMax } from '@cluster/kv-client/internal'
 import { configLengthMax, jsonDepthMax, leaseValueLengthMax } from '@cluster/subnet/internal'
 import { expect, it } from 'vitest'

@@ -1,5 +1,5 @@
 import { DaemonError } from '@cluster/daemon'
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api'
 import { type Handler, jsonResponse } from '@cluster/http'
 import { describe, expect, it } from 'vitest'
 import { createApiGate } from './api-gate.ts'

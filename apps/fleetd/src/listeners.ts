@@ -2,7 +2,7 @@
 import { existsSync, fstatSync, readFileSync, realpathSync } from 'node:fs'
 import type { DaemonLifecycle } from '@cluster/daemon'
 import { type AuditEntry, assertLocalListener } from '@cluster/fleet'
-import { consolePath } from '@cluster/fleet-api/internal/console'
+import { consolePath } from '@cluster/fleet-api'
 import {
   type AllowedHostsAndOrigins,
   HttpError,
@@ -14,10 +14,10 @@ import {
   type ServerTls,
   serve,
   socketActivationSockets,
+  tlsWarnings,
 } from '@cluster/http'
-import { tlsWarnings } from '@cluster/http/internal'
 import type { Clock, Logger } from '@cluster/prelude'
-import { joinHostPort } from '@cluster/prelude/internal'
+import { joinHostPort } from '@cluster/prelude'
 import { createApiGate } from './api-gate.ts'
 import type { FleetdConfig } from './config.ts'
 

@@ -1,9 +1,9 @@
 /** The one address of this machine, for names, health checks, the overlay and the URLs that fleetd advertises. */
-import { DaemonError } from '@cluster/daemon'
-import { findPublicIp, hasHostAddress, listInterfaceAddresses } from '@cluster/daemon/system'
-import { backoffMs, type Clock, type Logger } from '@cluster/prelude'
-import { canonicalIpAddress, ipAddressScope } from '@cluster/prelude/internal'
-import type { JoinedAddress } from '@cluster/trust/files'
+
+import { DaemonError, findPublicIp, hasHostAddress, listInterfaceAddresses } from '@cluster/daemon'
+import { backoffMs, type Clock, canonicalIpAddress, ipAddressScope, type Logger } from '@cluster/prelude'
+import type { JoinedAddress } from '@cluster/trust'
+import { readJoinedAddress } from '@cluster/trust'
 import type { FleetdConfig } from './config.ts'
 
 type AddressConfig = Pick<FleetdConfig, 'publicIp' | 'trustDir' | 'peers' | 'peerAddress' | 'overlay' | 'overlayIface'>
@@ -72,7 +72,7 @@ export function decideMachineAddress(config: AddressConfig, facts: AddressFacts)
 
 async function readJoined(config: AddressConfig): Promise<JoinedAddress | undefined> {
   if (config.trustDir === '') return undefined
-  return await (await import('@cluster/trust/files')).readJoinedAddress(config)
+  return await readJoinedAddress(config)
 }
 
 async function observeAddresses(config: AddressConfig): Promise<AddressFacts> {

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { FleetError } from '@cluster/fleet'
-import { defaultStateDirectory } from '@cluster/fleet-api/internal'
+import { defaultStateDirectory } from '@cluster/fleet-api'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
 import { readMachineId } from '@cluster/systemd'

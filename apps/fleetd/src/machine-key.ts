@@ -3,10 +3,10 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { AgePort } from '@cluster/fleet'
-import { defaultStateDirectory } from '@cluster/fleet-api/internal'
+import { defaultStateDirectory } from '@cluster/fleet-api'
 import { ensureDirectoryAsync, writeFileAtomic } from '@cluster/fs'
 import { describeError, type Logger } from '@cluster/prelude'
-import { ageCipher } from '@cluster/trust/age'
+import { ageCipher } from '@cluster/trust'
 import type { FleetdConfig } from './config.ts'
 
 /** Reads the key, or generates it at the first start. Without a key fleetd still runs all units that need no secret. */

@@ -1,10 +1,9 @@
 /** Opens this machine's connections to the members, for streams and large files. This file is loaded only when `trust_dir` is set. */
 import { stat } from 'node:fs/promises'
 import type { FleetOptions, LargeFileOptions } from '@cluster/fleet'
-import { linkPath } from '@cluster/fleet/internal'
+import { linkPath } from '@cluster/fleet'
 import { createHttpClient, HttpError, readReloadableTlsFiles } from '@cluster/http'
-import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
-import { siblingUrl } from '@cluster/trust/internal/ports'
+import { resolveTrustDirectoryPaths, siblingUrl } from '@cluster/trust'
 import type { FleetdConfig } from './config.ts'
 import type { LifecycleAndLoggers } from './listeners.ts'
 import type { TrustStoreParts } from './trust.ts'

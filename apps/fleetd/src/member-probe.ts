@@ -4,7 +4,7 @@ import type { FleetStoreMember } from '@cluster/fleet-api'
 import type { HttpClient } from '@cluster/http'
 import { readMemberStates } from '@cluster/kv-server/internal'
 import { isClusterError } from '@cluster/prelude'
-import { siblingUrl } from '@cluster/trust/internal/ports'
+import { siblingUrl } from '@cluster/trust'
 
 type Client = Pick<HttpClient, 'fetch'>
 

@@ -1,10 +1,8 @@
 /** The entry point of fleet-dns, the name server of a machine. It needs no rights, and runs whether fleetd does or not. */
 import { parseArgs } from 'node:util'
 import { createLogger, runDaemon } from '@cluster/daemon'
-import { followLocalClients, followUpstreams, followZoneFile, openNameServer } from '@cluster/dns'
-import { zoneFilePath } from '@cluster/dns/internal'
-import { ClusterError } from '@cluster/prelude'
-import { systemClock as clock } from '@cluster/prelude/system'
+import { followLocalClients, followUpstreams, followZoneFile, openNameServer, zoneFilePath } from '@cluster/dns'
+import { ClusterError, systemClock as clock } from '@cluster/prelude'
 
 function readArguments() {
   const options = { port: { type: 'string' }, zone: { type: 'string', default: zoneFilePath } } as const

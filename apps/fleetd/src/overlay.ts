@@ -2,15 +2,27 @@
 
 import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { ownAddresses } from '@cluster/daemon/system'
-import { createFlannel, type ExternalInterfaceFinder, type SubnetFile } from '@cluster/flannel'
-import { createOtherApiGuard, type OtherApiOptions } from '@cluster/flannel/internal'
+import { ownAddresses } from '@cluster/daemon'
+import {
+  createFlannel,
+  createOtherApiGuard,
+  type ExternalInterfaceFinder,
+  type OtherApiOptions,
+  type SubnetFile,
+} from '@cluster/flannel'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import type { Kv } from '@cluster/kv'
 import { findExternalInterface, LinuxNetError, openIprouteAdapter, openUdpTunnel } from '@cluster/linux-net'
-import { backoffMs, describeError, isClusterError, type Logger, type Meter } from '@cluster/prelude'
-import { excerpt } from '@cluster/prelude/internal'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
+import {
+  backoffMs,
+  describeError,
+  excerpt,
+  isClusterError,
+  type Logger,
+  type Meter,
+  systemClock,
+  systemRandom,
+} from '@cluster/prelude'
 import { defaultSubnetFile, defaultNetworkPrefix as prefix } from '@cluster/subnet/internal'
 import type { FleetdConfig } from './config.ts'
 import type { MachineAddress } from './machine-address.ts'

@@ -1,7 +1,7 @@
 /** Whether this machine has lost the address in its certificate. */
-import { ownAddresses } from '@cluster/daemon/system'
+import { ownAddresses } from '@cluster/daemon'
 import type { CheckpointStorage } from '@cluster/fleet'
-import { ipAddressScope } from '@cluster/prelude/internal'
+import { ipAddressScope } from '@cluster/prelude'
 
 /**
  * Whether this machine has had the address, and no longer has it. An agent behind NAT never has the address in its

@@ -1,7 +1,7 @@
 /** Runs units as plain processes, without systemd (`unit_manager = process`). */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { nodeCommand } from '@cluster/daemon/system'
+import { nodeCommand } from '@cluster/daemon'
 import { FleetError } from '@cluster/fleet'
 import type { Clock, Logger } from '@cluster/prelude'
 import { createProcessUnitManager, type ProcessUnitManager } from '@cluster/supervisor'

@@ -2,8 +2,7 @@
 import type { FleetConfig, MachineRebooter } from '@cluster/fleet'
 import { type Handler, parseListenAddress, renderListenAddress, serve } from '@cluster/http'
 import { parseRebootWindow } from '@cluster/rollout'
-import { readBootId } from '@cluster/systemd'
-import { isRebootRequired, startRebootTarget } from '@cluster/systemd/internal'
+import { isRebootRequired, readBootId, startRebootTarget } from '@cluster/systemd'
 import type { FleetdConfig } from './config.ts'
 import { allowedHostHeaders, type LifecycleAndLoggers } from './listeners.ts'
 

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { filesBesideStore } from '@cluster/machine-setup/internal/layout'
+import { filesBesideStore } from '@cluster/machine-setup'
 import { silentLogger } from '@cluster/prelude'
 import { expect, it, onTestFinished } from 'vitest'
 import { takeStoreRequest } from './store-request.ts'

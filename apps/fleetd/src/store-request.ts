@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { asidePath, filesBesideStore } from '@cluster/machine-setup/internal/layout'
+import { asidePath, filesBesideStore } from '@cluster/machine-setup'
 import { describeError, type Logger } from '@cluster/prelude'
 
 /** Reads the request, and carries out a reset. A refused or interrupted `force` is not tried again. */

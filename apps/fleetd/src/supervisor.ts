@@ -1,2 +1,4 @@
 /** The entry point of the supervisor for `unit_manager = process`. It is a separate process that outlives fleetd. */
-import '@cluster/supervisor/program'
+import { runSupervisorProgram } from '@cluster/supervisor'
+
+runSupervisorProgram()

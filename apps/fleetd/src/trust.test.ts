@@ -5,15 +5,21 @@ import { join } from 'node:path'
 import { readConfig } from '@cluster/daemon'
 import { createKeyspace } from '@cluster/fleet'
 import { readTlsFiles, serve } from '@cluster/http'
-import { filesBesideStore } from '@cluster/machine-setup/internal/layout'
+import { filesBesideStore } from '@cluster/machine-setup'
 import { createCsr, createKey, createRevocationList } from '@cluster/pki'
 import { silentLogger } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { createFakeSystemd, testMachineId } from '@cluster/testing/internal'
 import { freePort } from '@cluster/testing/support/free-port'
-import { joinCluster, readJoinToken } from '@cluster/trust'
-import { foundCluster, readJoinedAddress, readLocalKeyring, resolveTrustDirectoryPaths } from '@cluster/trust/files'
-import { openMemberHistoryFiles } from '@cluster/trust/internal'
+import {
+  foundCluster,
+  joinCluster,
+  openMemberHistoryFiles,
+  readJoinedAddress,
+  readJoinToken,
+  readLocalKeyring,
+  resolveTrustDirectoryPaths,
+} from '@cluster/trust'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { composeFleetd } from './compose.ts'
 import { configDeclaration, type FleetdConfig } from './config.ts'

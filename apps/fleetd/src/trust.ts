@@ -3,29 +3,47 @@
 import { readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
-import { createKeyspace, type Keyspace, type StoreMembers } from '@cluster/fleet'
-import { awaitAgents, linkPath, removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
-import { type Handler, type HttpRequest, jsonResponse, readTlsFiles, serve, textResponse } from '@cluster/http'
-import { probeTcpPort, urlHostname } from '@cluster/http/internal'
+import { removeMachineLeases } from '@cluster/flannel'
+import {
+  awaitAgents,
+  createKeyspace,
+  type Keyspace,
+  linkPath,
+  removeMachineRecords,
+  type StoreMembers,
+  storeCertifiedAddresses,
+} from '@cluster/fleet'
+import {
+  type Handler,
+  type HttpRequest,
+  jsonResponse,
+  probeTcpPort,
+  readTlsFiles,
+  serve,
+  textResponse,
+  urlHostname,
+} from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd2, type EtcdConnectOptions } from '@cluster/kv-client'
 import { splitApiPrefix } from '@cluster/kv-client/internal'
 import type { StoreMembersApi } from '@cluster/kv-server'
-import { filesBesideStore, trustFiles } from '@cluster/machine-setup/internal/layout'
-import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
+import { filesBesideStore, trustFiles } from '@cluster/machine-setup'
+import { systemClock as clock, systemRandom as random } from '@cluster/prelude'
 import { defaultNetworkPrefix } from '@cluster/subnet/internal'
 import {
   type ClusterMachines,
+  createBackupDirectory,
   createJoinHandler,
+  historyPath,
   type JoinMember,
+  openTrustManager,
   openTrustMember,
   readTrustStatus,
+  resolveTrustDirectoryPaths,
   type StoreContent,
+  siblingUrl,
   TrustError,
 } from '@cluster/trust'
-import { createBackupDirectory, openTrustManager, resolveTrustDirectoryPaths } from '@cluster/trust/files'
-import { historyPath } from '@cluster/trust/internal'
-import { siblingUrl } from '@cluster/trust/internal/ports'
 import { certificatesOf, createAuthorityPort } from './authority.ts'
 import { badConfigError, type FleetdConfig } from './config.ts'
 import {
@@ -207,7 +225,6 @@ const clusterMachines = (kv: Kv, keyspace: Keyspace, config: FleetdConfig): Clus
       { keep, keepsCompletions, agentTtlSeconds: config.agentTtl / 1000 },
       signal,
     )
-    const { removeMachineLeases } = await import('@cluster/flannel/internal')
     await removeMachineLeases(kv, defaultNetworkPrefix, { id, addresses: [address] }, signal)
   },
 })

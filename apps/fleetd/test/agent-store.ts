@@ -1,4 +1,5 @@
 /** The store with fleetd's rules for agents, over TLS, and real clients of both APIs. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,7 +8,7 @@ import { agentRights } from '@cluster/fleet'
 import { connectEtcd } from '@cluster/kv-client'
 import { openStore } from '@cluster/kv-server'
 import { createAuthority, createKey, issueCertificate, tlsOptionsOf } from '@cluster/pki'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 import { testMachineId } from '@cluster/testing/internal'
 import { createAgentAuthorizer } from '@cluster/trust'
 

@@ -7,7 +7,7 @@
 
 import { existsSync } from 'node:fs'
 import { printError } from '@cluster/cli'
-import { statusText } from '@cluster/http/internal'
+import { statusText } from '@cluster/http'
 import { isV2ApiError, type V2ApiError, type V2EndpointFailure } from '@cluster/kv-client'
 import { localStoreDirectory } from '@cluster/kv-client/internal'
 import { ClusterError, type ClusterErrorOptions, describeError, isClusterError } from '@cluster/prelude'

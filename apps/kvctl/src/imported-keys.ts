@@ -1,7 +1,7 @@
 /** The keys that `import` writes, in one form for all sources. */
 
 import type { V2Node } from '@cluster/kv-client'
-import type { Store, StorePath } from '@cluster/kv-store/v2'
+import type { Store, StorePath } from '@cluster/kv-store'
 import { decodeUtf8ByteString } from '@cluster/prelude'
 
 export type ImportedKey = {

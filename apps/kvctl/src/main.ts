@@ -1,7 +1,7 @@
 /** Entry point of kvctl and etcdctl: supplies the real system adapters, handles signals and sets the exit code. */
 import { basename } from 'node:path'
 import { createProcessIo, readPassword } from '@cluster/cli'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
+import { systemClock, systemRandom } from '@cluster/prelude'
 import { exitCode, type ProgramName } from './command.ts'
 import { isV3 } from './commands.ts'
 import { runKvctl } from './kvctl.ts'

@@ -1,5 +1,5 @@
 /** A data directory as a store leaves it: written by the log itself, with entries that the store understands. */
-import { createStore, encodeCommand, encodedSizeMax, type StoreCommand } from '@cluster/kv-store/v2'
+import { createStore, encodeCommand, encodedSizeMax, type StoreCommand } from '@cluster/kv-store'
 import { byteStringOf } from '@cluster/prelude'
 import { type LogEntry, openLog, openSnapshots } from '@cluster/wal'
 

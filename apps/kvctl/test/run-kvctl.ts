@@ -1,7 +1,6 @@
 /** Runs kvctl in this process and gives what came of it. */
 import { memoryIo } from '@cluster/cli'
-import { seededRandom } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { seededRandom, systemClock } from '@cluster/prelude'
 import type { ProgramName, SpawnResult, SystemAdapters } from '../src/command.ts'
 import { runKvctl } from '../src/kvctl.ts'
 

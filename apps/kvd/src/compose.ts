@@ -7,8 +7,9 @@ import {
   parseListenAddress,
   readReloadableTlsFiles,
   type ServerTls,
+  tlsWarnings,
+  urlHostname,
 } from '@cluster/http'
-import { tlsWarnings, urlHostname } from '@cluster/http/internal'
 import {
   decideMemberOrProxy,
   openProxy,

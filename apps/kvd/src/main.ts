@@ -12,11 +12,10 @@ import {
   runDaemon,
 } from '@cluster/daemon'
 import { ensureDirectory } from '@cluster/fs'
-import { fileDescriptorsMax } from '@cluster/http/internal'
+import { fileDescriptorsMax } from '@cluster/http'
 import type { Server } from '@cluster/kv-server'
 import { hasRaftLog } from '@cluster/kv-server/internal'
-import { ClusterError, describeError, isClusterError, type Logger } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { ClusterError, describeError, isClusterError, type Logger, systemClock } from '@cluster/prelude'
 import { composeKvd } from './compose.ts'
 import { type KvdConfig, parseKvdConfig } from './config.ts'
 import { createEtcdLog, type EtcdLogger } from './etcd-log.ts'

@@ -1,5 +1,5 @@
 /** The first argument of every operation that talks to a cluster. */
-import { type FleetClient, type FleetErrorResponse, isFleetApiError, renderRefusals } from '@cluster/fleet-api/browser'
+import { type FleetClient, type FleetErrorResponse, isFleetApiError, renderRefusals } from '@cluster/fleet-api'
 import { type Clock, isClusterError } from '@cluster/prelude'
 
 /** The first argument of every operation: the client to use, and the signal that cancels it. */

@@ -1,6 +1,6 @@
 /** The errors that the methods of `FleetOps` reject with, and which events they come from. */
 
-import type { FleetRefusal, FleetUnitState, UnitFailureReason } from '@cluster/fleet-api/browser'
+import type { FleetRefusal, FleetUnitState, UnitFailureReason } from '@cluster/fleet-api'
 import { ClusterError, type ClusterErrorOptions } from '@cluster/prelude'
 import { renderUpdateFailure } from './applications/outcome-text.ts'
 import type { DrainEvent } from './cluster/drain.ts'

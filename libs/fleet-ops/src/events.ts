@@ -1,5 +1,5 @@
 /** The events that operations on units yield. `unit` is always the unit's name. */
-import type { FleetSteps, FleetUnit, FleetUnitState, OneTimeUnitCommand } from '@cluster/fleet-api/browser'
+import type { FleetSteps, FleetUnit, FleetUnitState, OneTimeUnitCommand } from '@cluster/fleet-api'
 import type { TargetState } from '@cluster/scheduler'
 import type { FleetSnapshot } from './cluster/cluster-snapshot.ts'
 import type { PlacementDiagnosis } from './explain/why.ts'

@@ -1,5 +1,5 @@
 /** Callers can rely on the kinds and data of results, without parsing any message. */
-import type { PlacementExplanation } from '@cluster/fleet-api/browser'
+import type { PlacementExplanation } from '@cluster/fleet-api'
 import { describe, expect, it } from 'vitest'
 import { mirrorOf } from '../test/mirror-of.ts'
 import type { toFleetSnapshot } from './cluster/cluster-snapshot.ts'

@@ -1,9 +1,8 @@
 /** The operations as promises: each resolves when the cluster has confirmed the change, or rejects with the reason. */
 
-import type { ApplicationStatus, FleetBackup, FleetClient, FleetUnitState } from '@cluster/fleet-api/browser'
+import type { ApplicationStatus, FleetBackup, FleetClient, FleetUnitState } from '@cluster/fleet-api'
 import type { Clock } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
-import { systemClock } from '@cluster/prelude/system'
+import { assert, systemClock } from '@cluster/prelude'
 import type { SourceTree } from '@cluster/rollout'
 import { hashOptions } from '@cluster/unit-file'
 import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'

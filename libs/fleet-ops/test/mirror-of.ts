@@ -1,4 +1,4 @@
-import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api'
 import { toFleetSnapshot } from '../src/cluster/cluster-snapshot.ts'
 import type { MachineDetails } from '../src/cluster/machine-label.ts'
 import { type SchedulingFacts, toClusterMirror } from '../src/mirror/cluster-mirror.ts'

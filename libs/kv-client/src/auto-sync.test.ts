@@ -1,6 +1,5 @@
 import type { HttpClient } from '@cluster/http'
-import { createHandle, seededRandom, silentLogger } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createHandle, createTrigger, seededRandom, silentLogger } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { autoSyncEndpoints, withChangeNotice } from './auto-sync.ts'

@@ -2,8 +2,7 @@
 
 import { type Kv, KvError } from '@cluster/kv'
 import { validateAbortSignal } from '@cluster/kv/internal'
-import { createHandle, describeError, isClusterError } from '@cluster/prelude'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
+import { createHandle, describeError, isClusterError, systemClock, systemRandom } from '@cluster/prelude'
 import { connectEtcd2 } from './connect.ts'
 import type { EtcdConnectOptions, EtcdStore } from './connect-options.ts'
 import { parseEndpoint, splitApiPrefix } from './endpoints.ts'

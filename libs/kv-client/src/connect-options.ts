@@ -2,8 +2,15 @@
 import type { ClientTls, HttpClient } from '@cluster/http'
 import type { Key, Kv } from '@cluster/kv'
 import { checkPrefix } from '@cluster/kv/internal'
-import { type Clock, type Handle, type Logger, type Random, silentLogger } from '@cluster/prelude'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
+import {
+  type Clock,
+  type Handle,
+  type Logger,
+  type Random,
+  silentLogger,
+  systemClock,
+  systemRandom,
+} from '@cluster/prelude'
 import { createEndpointPool } from './endpoints.ts'
 import { chooseServerOwnerPolicy, findLocalStoreEndpoint } from './local-store.ts'
 

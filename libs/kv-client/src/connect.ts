@@ -1,8 +1,7 @@
 /** Connects to an etcd by its v2 API. */
 
 import { createHttpClient } from '@cluster/http'
-import { createHandle } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createHandle, createTrigger } from '@cluster/prelude'
 import { autoSyncEndpoints, listClientUrls, withChangeNotice } from './auto-sync.ts'
 import { createEtcdClientState, type EtcdConnectOptions, type EtcdStore } from './connect-options.ts'
 import { createEtcd2Kv } from './etcd2.ts'

@@ -1,4 +1,4 @@
-import { bodyTooLarge } from '@cluster/http/internal'
+import { bodyTooLarge } from '@cluster/http'
 import { expect, it } from 'vitest'
 import { toKvError } from './exchange.ts'
 

@@ -1,7 +1,6 @@
 /** Warns when one of several members is down. Failover would otherwise hide it until the cluster loses quorum. */
 
-import { describeError } from '@cluster/prelude'
-import { groupBy } from '@cluster/prelude/internal'
+import { describeError, groupBy } from '@cluster/prelude'
 import type { EtcdClientState } from './connect-options.ts'
 
 type ReportMembersOptions = Pick<EtcdClientState, 'clock' | 'random' | 'log'> & {

@@ -1,6 +1,5 @@
 import { toRevision } from '@cluster/kv'
-import { seededRandom } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { seededRandom, systemClock } from '@cluster/prelude'
 import { startEtcd } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { expect, it } from 'vitest'

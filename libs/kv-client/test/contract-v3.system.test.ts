@@ -1,5 +1,4 @@
-import { seededRandom } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { seededRandom, systemClock } from '@cluster/prelude'
 import { kvContract } from '@cluster/testing/contracts/kv'
 import { etcdSkipReason } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'

@@ -12,8 +12,7 @@ import {
   textResponse,
 } from '@cluster/http'
 import { type KvEvent, toRevision } from '@cluster/kv'
-import { isClusterError, seededRandom } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { isClusterError, seededRandom, systemClock } from '@cluster/prelude'
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connectEtcd2, type EtcdConnectOptions } from '../src/index.ts'

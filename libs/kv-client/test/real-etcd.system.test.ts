@@ -1,6 +1,5 @@
 import { type FollowUpdate, follow, type KvEvent, type Revision } from '@cluster/kv'
-import { isClusterError, seededRandom } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { isClusterError, seededRandom, systemClock } from '@cluster/prelude'
 import { etcdSkipReason, startEtcd, type TestEtcd } from '@cluster/testing/support/etcd'
 import { afterEach, describe, expect, it } from 'vitest'
 import { connectEtcd2 } from '../src/index.ts'

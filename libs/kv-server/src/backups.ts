@@ -4,7 +4,7 @@
  * @packageDocumentation
  */
 import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
-import { createStore } from '@cluster/kv-store/v2'
+import { createStore } from '@cluster/kv-store'
 import { KvServerError } from './errors.ts'
 import { readEtcdBackend } from './etcd-files/backend.ts'
 import { isBoltFile, openBoltBuckets } from './etcd-files/bolt-reader.ts'

@@ -2,7 +2,7 @@
  * The first writes of a member: a new cluster registers its only member, and every start publishes the member's name
  * and URLs. If a crash interrupts this, the next start completes it. Rules: docs/rules/etcd-v2.md §2.1, §5.1, §8.1.
  */
-import type { StoreCommand } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store'
 import { type ByteString, byteStringOf, isClusterError, type Logger, silentLogger } from '@cluster/prelude'
 import {
   foreignDataDirectoryError,

@@ -1,6 +1,6 @@
 /** Reads and writes byte strings in memory with the native functions of `Buffer`. */
 import type { ByteString, Latin1Codec } from '@cluster/prelude'
-import { portableLatin1Codec } from '@cluster/prelude/internal'
+import { portableLatin1Codec } from '@cluster/prelude'
 
 /** For fewer bytes than this, a JavaScript loop is faster than a call to `Buffer`'s native code. */
 const nativeFrom = 24

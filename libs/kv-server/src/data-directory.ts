@@ -1,8 +1,7 @@
 /** Reads a store's data directory without opening or locking it, so the store may be running. Formats: docs/formats. */
 
-import { createStore, type StoreCommand } from '@cluster/kv-store/v2'
-import { createMvccStore } from '@cluster/kv-store/v3'
-import { messageOf } from '@cluster/prelude/internal'
+import { createMvccStore, createStore, type StoreCommand } from '@cluster/kv-store'
+import { messageOf } from '@cluster/prelude'
 import { entryHeaderBytes, entryKind, readProposalTimeMs } from '@cluster/replica/internal'
 import { type InspectedSnapshot, type LogEntry, type LogFinding, type LogInspection, openSnapshots } from '@cluster/wal'
 import { entryToMemberCommands } from './replica/membership-store.ts'

@@ -1,5 +1,5 @@
 /** The content of a running store without its log, for a backup. `restore.ts` makes a data directory of it. */
-import { snapshotVersion } from '@cluster/kv-store/v2'
+import { snapshotVersion } from '@cluster/kv-store'
 import type { Replica } from './replica/replica.ts'
 import { snapshotParts } from './replica/store-machine.ts'
 

@@ -45,9 +45,17 @@ import {
   toClientKeyPath,
   visibleDeadlineMs,
   type Watcher,
-} from '@cluster/kv-store/v2'
-import { type ByteString, byteStringOf, decodeUtf8ByteString, err, ok, type Result } from '@cluster/prelude'
-import { assert, createSerialQueue } from '@cluster/prelude/internal'
+} from '@cluster/kv-store'
+import {
+  assert,
+  type ByteString,
+  byteStringOf,
+  createSerialQueue,
+  decodeUtf8ByteString,
+  err,
+  ok,
+  type Result,
+} from '@cluster/prelude'
 import type { ProposalFailure } from '@cluster/replica/internal'
 import { copySubstring } from './buffer-latin1.ts'
 import { deleteCommand, deleteTreeCommand } from './replica/commands.ts'

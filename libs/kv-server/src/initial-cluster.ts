@@ -1,5 +1,5 @@
 /** Parses and checks `--initial-cluster`, for kvd and for `snapshot restore`. The messages are etcd's. Pure. */
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 
 /** One `NAME=URL` of `--initial-cluster`. */
 export type InitialPeer = readonly [name: string, url: string]

@@ -3,7 +3,7 @@
  * @packageDocumentation
  */
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto'
-import { messageOf } from '@cluster/prelude/internal'
+import { messageOf } from '@cluster/prelude'
 import { compactVerify, SignJWT } from 'jose'
 import * as v from 'valibot'
 import { KvServerError } from './errors.ts'

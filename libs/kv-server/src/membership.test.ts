@@ -1,4 +1,4 @@
-import { createStore } from '@cluster/kv-store/v2'
+import { createStore } from '@cluster/kv-store'
 import { describe, expect, it } from 'vitest'
 import {
   addMemberCommand,

@@ -11,7 +11,7 @@ import {
   stringSliceFieldReader,
   unmarshalGoStruct,
 } from '@cluster/go-text'
-import type { Store, StoreCommand } from '@cluster/kv-store/v2'
+import type { Store, StoreCommand } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 import { createKeyCommand, deleteCommand, deleteTreeCommand, setCommand, updateCommand } from './replica/commands.ts'
 

@@ -4,7 +4,7 @@
  * @packageDocumentation
  */
 import { randomBytes } from 'node:crypto'
-import { snapshotVersion } from '@cluster/kv-store/v2'
+import { snapshotVersion } from '@cluster/kv-store'
 import {
   encodeInitialMembers,
   encodeSnapshotMetadata,

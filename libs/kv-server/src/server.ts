@@ -9,15 +9,16 @@ import { existsSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
 import {
   type AllowedHostsAndOrigins,
+  createRefusedConnectionLog,
   type ExchangeLimits,
   type Http2Acceptor,
   type HttpListener,
   type ListenAddress,
+  type RefusedConnectionLog,
   renderListenAddress,
   type ServerTls,
   serveExchanges,
 } from '@cluster/http'
-import { createRefusedConnectionLog, type RefusedConnectionLog } from '@cluster/http/internal'
 import type { Kv } from '@cluster/kv'
 import {
   byteStringOf,
@@ -29,8 +30,8 @@ import {
   type Meter,
   silentLogger,
   silentMeter,
+  systemClock,
 } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
 import {
   applySnapshotLimitDefaults,
   assertQuorumIsLost,

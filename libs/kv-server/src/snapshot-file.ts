@@ -3,7 +3,7 @@
  * verify and restore it. Format: docs/formats/saved-snapshot.md.
  */
 import { createHash } from 'node:crypto'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { createV3AuthReader } from './auth/v3-state.ts'
 import { toEtcdBuckets } from './etcd-files/backend.ts'
 import { type BucketEntries, encodeBoltPages, measureBoltFile } from './etcd-files/bolt-writer.ts'

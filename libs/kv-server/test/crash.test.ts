@@ -1,5 +1,5 @@
 /** The machine stops at every single change of the disk that a scripted history makes. docs/rules/raft.md trap 1. */
-import type { StoreCommand } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store'
 import {
   createMemoryDisk,
   dropAllUnsyncedWrites,

@@ -1,6 +1,5 @@
 /** Leases of both APIs on three members: renewals stay out of the log, and an election shortens none. */
-import { createStore } from '@cluster/kv-store/v2'
-import { createMvccStore } from '@cluster/kv-store/v3'
+import { createMvccStore, createStore } from '@cluster/kv-store'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createEmbeddedKv } from '../src/embedded.ts'
 import { createStoreLeases } from '../src/replica/leases.ts'

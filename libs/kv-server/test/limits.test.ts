@@ -1,12 +1,7 @@
 /** The limits that docs/store.md tells operators are those that the programs run with. */
 import { readFileSync } from 'node:fs'
-import {
-  defaultExchangeLimits,
-  defaultServeLimits,
-  handshakeLimits,
-  processWideListenerLimits,
-} from '@cluster/http/internal'
-import { storeLimits } from '@cluster/kv-store/v2'
+import { defaultExchangeLimits, defaultServeLimits, handshakeLimits, processWideListenerLimits } from '@cluster/http'
+import { storeLimits } from '@cluster/kv-store'
 import { describe, expect, it } from 'vitest'
 import { serverLimits } from '../src/limits.ts'
 import { defaultV3Settings, messageBytesMaxOf } from '../src/v3/settings.ts'

@@ -1,6 +1,6 @@
 /** Three members in one process, each with a disk of its own, over a network in memory. */
 
-import type { StoreOptions } from '@cluster/kv-store/v2'
+import type { StoreOptions } from '@cluster/kv-store'
 import { encodeInitialMembers, type PeerTransport, type SnapshotLimits } from '@cluster/replica/internal'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'
 import type { RunningReplica } from '../src/replica/store-replica.ts'

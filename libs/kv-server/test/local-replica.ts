@@ -1,5 +1,5 @@
 /** The replica with its pipeline in one thread over a disk in memory, with clocks that the test sets. */
-import type { StoreCommand, StoreOptions } from '@cluster/kv-store/v2'
+import type { StoreCommand, StoreOptions } from '@cluster/kv-store'
 import { type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import {
   applySnapshotLimitDefaults,

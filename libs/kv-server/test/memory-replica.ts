@@ -1,7 +1,6 @@
 /** A replica without a log: commands are applied in the turn in which they are proposed, in the order of their entries. */
 
-import { createStore, type Store } from '@cluster/kv-store/v2'
-import { createMvccStore } from '@cluster/kv-store/v3'
+import { createMvccStore, createStore, type Store } from '@cluster/kv-store'
 import { silentLogger } from '@cluster/prelude'
 import {
   checkMembershipChange,

@@ -1,6 +1,5 @@
 /** Which calls a v3 request makes of the replica, and what it makes of their answers. */
-import { createStore } from '@cluster/kv-store/v2'
-import { createMvccStore, growthBytesOf, type MvccCommand, type Operation } from '@cluster/kv-store/v3'
+import { createMvccStore, createStore, growthBytesOf, type MvccCommand, type Operation } from '@cluster/kv-store'
 import { silentLogger } from '@cluster/prelude'
 import type { ProposalCancellation, ProposalFailure } from '@cluster/replica/internal'
 import { describe, expect, it } from 'vitest'

@@ -1,5 +1,5 @@
 /** The v3 store on a real log: leases across a leader change, the quota, and what a restart or a backup keeps. */
-import { type MvccCommand, prefixRange } from '@cluster/kv-store/v3'
+import { type MvccCommand, prefixRange } from '@cluster/kv-store'
 import { createMemoryDisk } from '@cluster/testing/memory-disk'
 import { expect, it } from 'vitest'
 import { dumpStore } from '../src/dump.ts'

@@ -1,6 +1,6 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
 import { isStoreFullError } from '@cluster/kv/internal'
-import type { StoreCommand } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'
 import { describe, expect, it } from 'vitest'
 import { createEmbeddedKv } from '../src/embedded.ts'

@@ -1,7 +1,6 @@
 /** What the state machine tells the leader about leases and deadlines (docs/decisions/046-renewals-in-memory.md). */
 import { Readable } from 'node:stream'
-import { createStore, leasedDeadlineMs } from '@cluster/kv-store/v2'
-import { createMvccStore } from '@cluster/kv-store/v3'
+import { createMvccStore, createStore, leasedDeadlineMs } from '@cluster/kv-store'
 import { describe, expect, it } from 'vitest'
 import { clockOffsetCommand } from '../src/replica/clock-offset.ts'
 import { isRenewedInLog, keyLeaseTerms, mvccLeaseTerms } from '../src/replica/leases.ts'

@@ -1,7 +1,5 @@
 /** Waits for a lock's key, acquires it, and keeps its lease alive. `withLock` and elections are built on this. */
-import { describeError } from '@cluster/prelude'
-import { excerpt } from '@cluster/prelude/internal'
-import { systemRandom } from '@cluster/prelude/system'
+import { describeError, excerpt, systemRandom } from '@cluster/prelude'
 import { isKvError, KvError } from './errors.ts'
 import type { Kv, Revision } from './kv.ts'
 import { type Lease, tryAcquireLease } from './lease.ts'

@@ -2,8 +2,16 @@
  * List and watch, like a Kubernetes reflector: read a prefix, watch from that revision, and read again after a
  * compaction. An outage is reported and retried with backoff; it never appears as an empty view.
  */
-import { type Backoff, type Clock, jitteredBackoffMs, type Logger, type Random, silentLogger } from '@cluster/prelude'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
+import {
+  type Backoff,
+  type Clock,
+  jitteredBackoffMs,
+  type Logger,
+  type Random,
+  silentLogger,
+  systemClock,
+  systemRandom,
+} from '@cluster/prelude'
 import { isKvError, type KvError } from './errors.ts'
 import type { Key, Kv, KvEntry, KvEvent, RangeOptions, Revision, WatchOptions } from './kv.ts'
 import { createMirror, type Mirror } from './mirror.ts'

@@ -1,5 +1,5 @@
 /** Validation and ordering of keys; `Key` describes the format. */
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8 } from '@cluster/prelude'
 import { KvError } from './errors.ts'
 import type { Key, KvEntry } from './kv.ts'
 

@@ -2,8 +2,7 @@
  * One holder's claim on a key with a TTL: the conditional writes, the fencing token, and the local deadline. It starts
  * no timer and no watch. Locks and elections add those; fleet's engine calls it from its own loop.
  */
-import { type Clock, createHandle, type Handle } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { type Clock, createHandle, type Handle, systemClock } from '@cluster/prelude'
 import { KvError } from './errors.ts'
 import type { Key, Kv, Precondition, Revision } from './kv.ts'
 import { createPollingAbortController } from './polling-signal.ts'

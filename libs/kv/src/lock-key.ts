@@ -1,6 +1,13 @@
 /** The key of a lock or an election: its options, the format of its value, and the watch on it. */
-import { type Clock, jitteredBackoffMs, type Logger, type Random, silentLogger } from '@cluster/prelude'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
+import {
+  type Clock,
+  jitteredBackoffMs,
+  type Logger,
+  type Random,
+  silentLogger,
+  systemClock,
+  systemRandom,
+} from '@cluster/prelude'
 import { parsePutOptions, refuseUnknownOptions } from './arguments.ts'
 import { isKvError, KvError } from './errors.ts'
 import { ancestorKeys, isKeyUnderPrefix } from './key.ts'

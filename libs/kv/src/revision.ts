@@ -1,4 +1,4 @@
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import type { Revision } from './kv.ts'
 
 /** Whether a value is a non-negative safe integer. */

@@ -2,7 +2,7 @@
  * Subject alternative names: the DNS names, IP addresses and URIs that a certificate is valid for (RFC 5280 §4.2.1.6).
  * TLS clients compare the host that they connect to only with these.
  */
-import { excerpt } from '@cluster/prelude/internal'
+import { excerpt } from '@cluster/prelude'
 import { type Asn1, decodeChildren, decodePrimitiveBytes, encodeDer, identifierOctet, implicitTag } from './asn1.ts'
 import { PkiError } from './errors.ts'
 

@@ -3,7 +3,7 @@
  * refuses weak keys, a missing extended key usage, and host names that are only in the common name.
  */
 
-import { excerpt } from '@cluster/prelude/internal'
+import { excerpt } from '@cluster/prelude'
 import { matchesHostname } from './alternative-names.ts'
 import { type Certificate, hasIssuerName, isIssuedBy, isSelfIssued } from './certificate.ts'
 import { renderName } from './distinguished-name.ts'

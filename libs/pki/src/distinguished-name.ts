@@ -1,5 +1,5 @@
 /** Distinguished names such as `O=example, CN=core-01` (RFC 5280 §4.1.2.4). */
-import { excerpt } from '@cluster/prelude/internal'
+import { excerpt } from '@cluster/prelude'
 import * as asn1 from './asn1.ts'
 import { PkiError } from './errors.ts'
 

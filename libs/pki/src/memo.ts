@@ -3,7 +3,7 @@
  * and handshake, and each time costs more than a millisecond. Nothing that depends on the time or on a CRL is kept here.
  */
 import type { KeyObject } from 'node:crypto'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 
 /** Returns `decode` with a cache of the `size` results that were used last. Errors are not kept. */
 export function memoizeRecent<Value>(size: number, decode: (der: Buffer) => Value): (der: Buffer) => Value {

@@ -4,7 +4,7 @@
  * to a second, and an RSA key with a long exponent makes each signature check a hundred times slower.
  */
 import { createPublicKey, type KeyObject } from 'node:crypto'
-import { excerpt } from '@cluster/prelude/internal'
+import { excerpt } from '@cluster/prelude'
 import * as asn1 from './asn1.ts'
 import { malformedError, PkiError } from './errors.ts'
 

@@ -2,7 +2,7 @@
  * The role in a certificate: a URI in subjectAltName, such as `cluster:agent:MACHINE`. Only a profile adds it, and a
  * request cannot ask for it. Certificates from other tools therefore have no role, whatever their subject is.
  */
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import type { AlternativeName } from './alternative-names.ts'
 import type { Certificate } from './certificate.ts'
 

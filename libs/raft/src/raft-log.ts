@@ -4,7 +4,7 @@
  * An entry passes through: appended → handed out for writing → durable → committed → handed out for applying → applied.
  * It may be committed before it is locally durable, but is handed out for applying only when it is both.
  */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import type { Entry } from './entry.ts'
 import type { Snapshot } from './snapshot.ts'
 

@@ -5,7 +5,7 @@
  * @see Raft dissertation (Ongaro 2014); docs/rules/raft.md §1 to §7
  */
 import type { Random } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import {
   type Configuration,
   type ConfigurationChange,

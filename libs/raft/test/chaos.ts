@@ -3,8 +3,7 @@
  * disks flush when they like, members crash, and everything else a caller may do happens too. After each step the safety
  * properties of Raft are checked (dissertation §3, figure 3.2).
  */
-import { type Random, seededRandom } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert, type Random, seededRandom } from '@cluster/prelude'
 import { type Entry, firstSnapshot, type Message } from '@cluster/raft'
 import { command, Machine, numberIn } from './machine.ts'
 

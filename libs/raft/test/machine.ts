@@ -1,6 +1,6 @@
 /** A member with a disk that forgets what was not flushed, and a state machine that remembers what it applied. */
 import type { Random } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import {
   type Entry,
   firstSnapshot,

@@ -2,7 +2,7 @@
  * Wraps an application's state machine, and keeps the member list beside it. The first byte of each command says which
  * of the two it is for, and the first part of each snapshot is the list. Format: docs/formats/entry.md.
  */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import type { InitialMember } from './founding.ts'
 import type { MembershipStore } from './member-changes.ts'
 import type { StateMachine, ZeroCopyCommandCodec } from './state-machine.ts'

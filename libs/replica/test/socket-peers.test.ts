@@ -1,4 +1,4 @@
-import { type FrameStreamAdmission, openFrameStream, serveFrameStreams } from '@cluster/http/internal'
+import { type FrameStreamAdmission, openFrameStream, serveFrameStreams } from '@cluster/http'
 import { emptyConfiguration } from '@cluster/raft/internal'
 import { afterEach, expect, it, vi } from 'vitest'
 import { decodePeerMessage, encodePeerMessage } from '../src/transport/peer-wire.ts'

@@ -1,6 +1,6 @@
 /** Dry run: applies changes to the planner's model, plans, and rolls everything back. */
 
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8 } from '@cluster/prelude'
 import type { ClusterModel } from './indexes/cluster-model.ts'
 import type { UnitEntry } from './indexes/entries.ts'
 import type { MachineLoadChanges } from './indexes/machine-table.ts'

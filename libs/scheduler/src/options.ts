@@ -1,5 +1,5 @@
 /** Checks the arguments of the entry points, and guards the planner against failures of the caller's rules. */
-import { nearestWord } from '@cluster/prelude/internal'
+import { nearestWord } from '@cluster/prelude'
 import { SchedulerError } from './errors.ts'
 import type { ClusterState, Machine, Unit } from './model.ts'
 import { defaultPolicy, fleetPolicy, type Policy } from './policy.ts'

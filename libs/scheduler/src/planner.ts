@@ -3,7 +3,7 @@
  * affects. Under every policy the result equals a plan from scratch.
  */
 
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8 } from '@cluster/prelude'
 import { beginDryRun, type DryRun, type ReplanResult, unitWithPlannedMachine } from './dry-run.ts'
 import { SchedulerError } from './errors.ts'
 import { type ClusterModel, createClusterModel } from './indexes/cluster-model.ts'

@@ -1,8 +1,7 @@
 /** The options of a backend, from the Backend object of the network configuration (docs/rules/flannel.md §2). */
 import { foldGoFieldName } from '@cluster/go-text'
 import type { JsonValue } from '@cluster/prelude'
-import { err, ok, type Result } from '@cluster/prelude'
-import { excerpt } from '@cluster/prelude/internal'
+import { err, excerpt, ok, type Result } from '@cluster/prelude'
 import type { ConfigProblem } from './config-fields.ts'
 import type { NetworkConfig } from './network-config.ts'
 

@@ -5,8 +5,7 @@
  */
 import { isJsonObject } from '@cluster/go-text'
 import type { JsonObject } from '@cluster/prelude'
-import { err, ok, type Result } from '@cluster/prelude'
-import { excerpt, nearestWord } from '@cluster/prelude/internal'
+import { err, excerpt, nearestWord, ok, type Result } from '@cluster/prelude'
 import {
   type Ip4,
   type Ip6,

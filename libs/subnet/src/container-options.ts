@@ -2,8 +2,7 @@
  * Renders the settings that put containers into this machine's subnet: for docker as `mk-docker-opts.sh` does
  * (docs/rules/flannel.md §10), for podman, and for systemd-nspawn through systemd-networkd.
  */
-import { err, ok, type Result } from '@cluster/prelude'
-import { excerpt } from '@cluster/prelude/internal'
+import { err, excerpt, ok, type Result } from '@cluster/prelude'
 import { formatNet4, formatNet6, parseNet4 } from './ip-net.ts'
 import { gatewayIp4, gatewayIp6, type SubnetEnv } from './subnet-env.ts'
 

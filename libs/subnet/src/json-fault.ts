@@ -2,7 +2,7 @@
  * Locates a JSON syntax error and suggests a fix for common causes, such as pasted typographic quotes or shell quoting.
  * `JSON.parse` gives no such help.
  */
-import { formatCodePoint } from '@cluster/prelude/internal'
+import { formatCodePoint } from '@cluster/prelude'
 
 /** The first syntax error in a text. */
 export type JsonSyntaxError = {

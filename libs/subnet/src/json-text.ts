@@ -5,7 +5,7 @@
 
 import { foldGoFieldName } from '@cluster/go-text'
 import type { JsonValue } from '@cluster/prelude'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 
 /** One member of an object: its decoded name and its value as written, without white space around it. */
 export type JsonMember = {

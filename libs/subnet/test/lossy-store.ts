@@ -3,7 +3,7 @@
  * a request may arrive long after its sender gave up on it, even in the sender's next life.
  */
 import type { Random } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 
 /** Things that happen at moments, in order of time. */
 export type Timeline = {

@@ -1,11 +1,10 @@
 /** A whole cluster in one process: the real engine, agents and API, on a store in memory and in virtual time. */
 
 import type { FleetConfig } from '@cluster/fleet'
-import { defaultLargeFileQuotaBytes, importWhatIf } from '@cluster/fleet/internal'
+import { defaultLargeFileQuotaBytes, importWhatIf } from '@cluster/fleet'
 import type { FleetClient } from '@cluster/fleet-api'
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
-import { createHandle, type Handle } from '@cluster/prelude'
-import { waitForPendingYields } from '@cluster/prelude/system'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api'
+import { createHandle, type Handle, waitForPendingYields } from '@cluster/prelude'
 import type { FakeSnapshot } from './fakes/fake-backups.ts'
 import { connectToMembers, type MemberNetwork } from './fakes/member-network.ts'
 import { createModelKv, type ModelKv } from './fakes/model-kv.ts'

@@ -1,5 +1,5 @@
 /** Waiting for code that sleeps on a manual clock. */
-import { yieldToEventLoop } from '@cluster/prelude/system'
+import { yieldToEventLoop } from '@cluster/prelude'
 import type { ManualClock } from './manual-clock.ts'
 
 const stepMs = 500

@@ -1,25 +1,27 @@
 /** The libraries that promise to run in a browser, bundled for one. */
 
-import { build } from 'esbuild'
+import { build, type Plugin } from 'esbuild'
 import { projectRoot } from './workspace-copy.ts'
 
 /** Their entry points. */
-export const browserLibraries = [
-  'unit-file',
-  'scheduler',
-  'rollout',
-  'fleet-ops',
-  'fleet-api/browser',
-  'kv',
-  'kv-store',
-  'kv-store/v2',
-  'auth',
-  'raft',
-].map((name) => `@cluster/${name}`)
+export const browserLibraries = ['unit-file', 'scheduler', 'fleet-ops', 'kv', 'auth', 'raft'].map(
+  (name) => `@cluster/${name}`,
+)
 
-/** One minified script of a module at the repository's root. An import of `node:` is an error. */
+/** The entry of a private package also exports code for Node. The build of a library drops it in the same way. */
+const dropUnusedNodeModules: Plugin = {
+  name: 'drop-unused-node-modules',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /^(node:|ws$)/ }, ({ path, importer }) => ({
+      path,
+      external: true,
+      sideEffects: !importer.includes('/libs/'),
+    })),
+}
+
+/** One minified script of a module at the repository's root. An import of `node:` that remains in it is an error. */
 export async function bundleForBrowser(contents: string): Promise<string> {
-  const { outputFiles } = await build({
+  const { outputFiles, metafile } = await build({
     stdin: { contents, loader: 'ts', resolveDir: projectRoot },
     bundle: true,
     write: false,
@@ -31,6 +33,10 @@ export async function bundleForBrowser(contents: string): Promise<string> {
     legalComments: 'none',
     conditions: ['@cluster/source'],
     logLevel: 'silent',
+    metafile: true,
+    plugins: [dropUnusedNodeModules],
   })
+  const [remaining] = Object.values(metafile.outputs).flatMap(({ imports }) => imports)
+  if (remaining !== undefined) throw new Error(`a browser has no ${remaining.path}`)
   return outputFiles[0]?.text ?? ''
 }

@@ -1,5 +1,5 @@
 /** fast-check arbitraries for store commands. They use few paths, so that commands collide. */
-import type { CompareCondition, StoreCommand } from '@cluster/kv-store/v2'
+import type { CompareCondition, StoreCommand } from '@cluster/kv-store'
 import { byteStringOf } from '@cluster/prelude'
 import fc from 'fast-check'
 

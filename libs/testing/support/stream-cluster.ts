@@ -1,18 +1,18 @@
 /** A test cluster whose machines have stream connections to the first one, and journals in memory. */
 
 import type { FleetOptions } from '@cluster/fleet'
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
-import { createMessageSocketPair, type HttpRequest } from '@cluster/http/internal/portable'
-import { createChannel } from '@cluster/prelude/internal'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api'
+import { createMessageSocketPair, type HttpRequest } from '@cluster/http'
+import { createChannel } from '@cluster/prelude'
 import type {
   ContainerImage,
   JournalEntry,
   MachineUsage,
+  PathState,
   TagResolution,
   UnitSession,
   UnitSessionRequest,
 } from '@cluster/unit-manager'
-import type { PathState } from '@cluster/unit-manager/internal'
 import { createTestCluster } from '../src/cluster.ts'
 import { testMachineId } from '../src/machine.ts'
 import { createApiRequest } from './api-cluster.ts'

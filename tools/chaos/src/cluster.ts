@@ -1,6 +1,6 @@
 /** Three members on one bridge, and network partitions between them. The namespaces disappear with this process. */
 import { type Namespace, openNamespace, until } from '@cluster/lab/overlay'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { addressOf, Member, memberNumbers } from './member.ts'
 
 type Host = { readonly address: string; readonly namespace: Namespace }

@@ -4,7 +4,7 @@ import { Agent, request } from 'node:http'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Namespace, type RunningProgram, startProgram, until } from '@cluster/lab/overlay'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 
 /** The absolute path of a file in the repository. */
 export const projectFile = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url))

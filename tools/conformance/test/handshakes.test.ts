@@ -5,12 +5,13 @@ import { createGrpcClient, message, method } from '@cluster/grpc'
 import {
   createHttpClient,
   fetchServerCertificates,
+  openFrameStream,
   type PeerTls,
   serve,
   serveExchanges,
+  serveFrameStreams,
   textResponse,
 } from '@cluster/http'
-import { openFrameStream, serveFrameStreams } from '@cluster/http/internal'
 import { describeError, isClusterError, type LogFields, type Logger } from '@cluster/prelude'
 import { afterEach, describe, expect, it } from 'vitest'
 import {

@@ -1,9 +1,9 @@
 /** A little of each library that promises to run in a browser; runs in one, and in Node to be compared. */
 
 import { decideAccess, etcdV2Rules, userToPrincipal } from '@cluster/auth'
-import { createFetchFleetClient } from '@cluster/fleet-api/browser'
+import { createFetchFleetClient } from '@cluster/fleet-api'
 import { predict, toClusterMirror, toFleetSnapshot } from '@cluster/fleet-ops/internal'
-import { createStore } from '@cluster/kv-store/v2'
+import { createStore } from '@cluster/kv-store'
 import { byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
 import { firstSnapshot, Raft } from '@cluster/raft'
 import { explain, planCluster, unitFromText } from '@cluster/scheduler'

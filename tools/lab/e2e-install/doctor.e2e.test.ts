@@ -1,5 +1,5 @@
 /** Follows the remedy that `fleetctl doctor` prints for each kind of problem. The compiler asks for every kind. */
-import type { HostCheckResult, HostProblemKind } from '@cluster/machine-setup/doctor'
+import type { HostCheckResult, HostProblemKind } from '@cluster/machine-setup'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { until } from '../src/until.ts'
 import { type GuideLab, openPackagedCluster } from './guide.ts'

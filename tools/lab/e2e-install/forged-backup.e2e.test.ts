@@ -1,5 +1,5 @@
 /** `m2` backs up a cluster of its own, and encrypts that to the public key of the backups of `m1`. */
-import { ageCipher } from '@cluster/trust/age'
+import { ageCipher } from '@cluster/trust'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { type GuideLab, openPackagedCluster } from './guide.ts'
 

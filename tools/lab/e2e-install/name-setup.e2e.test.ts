@@ -1,5 +1,5 @@
 /** `fleetctl names setup` on packaged machines: what it changes, what it refuses, and the remedies of `doctor`. */
-import type { HostProblemKind } from '@cluster/machine-setup/doctor'
+import type { HostProblemKind } from '@cluster/machine-setup'
 import { afterAll, beforeAll, describe, expect, it, onTestFailed } from 'vitest'
 import { until } from '../src/until.ts'
 import { type GuideLab, installPackages, openPackagedCluster } from './guide.ts'

@@ -1,6 +1,6 @@
 /** What the tests of the name server share: an upstream server, and clients that keep asking. */
 import { writeFileSync } from 'node:fs'
-import type { HostCheckResult } from '@cluster/machine-setup/doctor'
+import type { HostCheckResult } from '@cluster/machine-setup'
 import { expect, it } from 'vitest'
 import type { ContainerEngine } from '../src/state.ts'
 import { until } from '../src/until.ts'

@@ -18,7 +18,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
-import { removeProcessSecrets } from '@cluster/supervisor/internal'
+import { removeProcessSecrets } from '@cluster/supervisor'
 import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
 import { runOrThrow } from './command.ts'
 import { LabError } from './errors.ts'

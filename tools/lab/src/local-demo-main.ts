@@ -4,7 +4,7 @@
  * `--machine FOLDER lose|return NAME` is what `machine` in a cluster's bin/ calls.
  */
 import { createProcessIo, exitCodes, isInterruption, printError } from '@cluster/cli'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { runConsoleUntilAborted } from './demo-console.ts'
 import { LabError } from './errors.ts'
 import {

@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { ensureDirectory } from '@cluster/fs'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { groupFolders, hostCgroups, processesOf } from './cgroups.ts'
 import { runOrThrow } from './command.ts'
 import { storageBind } from './containers/engine.ts'

@@ -1,5 +1,5 @@
 /** Stock Debian machines with systemd and a network, and none of this project's programs. */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { networkUnit } from './cluster.ts'
 import { type BindFileWriter, stockEngineBinds } from './containers/engine.ts'
 import { bringUp, type Lab, takeDown } from './lab.ts'

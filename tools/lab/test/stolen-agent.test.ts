@@ -6,13 +6,14 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { type Authority, createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
 import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
-import { joinCluster, readJoinToken } from '@cluster/trust'
 import {
   createMachineCsr,
+  joinCluster,
+  readJoinToken,
   readLocalKeyring,
   resolveTrustDirectoryPaths,
   writeMachineCredentials,
-} from '@cluster/trust/files'
+} from '@cluster/trust'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { makeLocalFolder, takeDownLocal } from '../src/local-cluster.ts'
 import { unixRequest } from '../src/unix-http.ts'

@@ -12,7 +12,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { engineVersion } from '@cluster/fleet/internal'
+import { engineVersion } from '@cluster/fleet'
 import { ensureDirectory } from '@cluster/fs'
 import type { PackageContents } from './contents.ts'
 import type { Architecture } from './elf.ts'

@@ -1,5 +1,5 @@
 /** `npm run simulate -- --operator`: looks for a failure, shrinks it, and prints it. */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { drawScript } from './operator/draw-script.ts'
 import { failureKey } from './oracle/promises.ts'
 import { openScriptRunner, runOperatorSeeds, type ScriptRunner, shrinkFailure } from './run-operator.ts'

@@ -1,7 +1,7 @@
 /** `site.js ROOT WORK BASE` builds the site into WORK/site, with the playground in WORK/playground. docs.mjs runs it. */
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { openApiDocument } from '@cluster/fleet-api/internal'
+import { openApiDocument } from '@cluster/fleet-api'
 import { ensureDirectory } from '@cluster/fs'
 import { build } from 'vitepress'
 import type { SiteFacts } from './config.ts'

@@ -1,5 +1,5 @@
 /** Reads the cases of recorded JSON files, and provides typed access to their fields. */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import type { VectorFolder } from './vector-set.ts'
 
 export type RecordedCase = Readonly<Record<string, unknown>>

@@ -1,8 +1,7 @@
 /** The command `vectors SET [DIR]`. */
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { describeError, isClusterError } from '@cluster/prelude'
-import { nearestWord } from '@cluster/prelude/internal'
+import { describeError, isClusterError, nearestWord } from '@cluster/prelude'
 import { deviations } from './deviations.ts'
 import { VectorsError } from './errors.ts'
 import { openFolder } from './folder.ts'

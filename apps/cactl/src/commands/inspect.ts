@@ -1,7 +1,7 @@
 import { printJson, renderTable } from '@cluster/cli'
 import { type Certificate, readCertificateRole, renderName } from '@cluster/pki'
 import { describeKey } from '@cluster/pki/internal'
-import { escapeInvisibleChars } from '@cluster/prelude/internal'
+import { escapeInvisibleChars } from '@cluster/prelude'
 import { nameArgument, reportFormatFlag } from '../arguments.ts'
 import { defineCactlCommand } from '../context.ts'
 import { resolveCertificateChain } from '../named-certificate.ts'

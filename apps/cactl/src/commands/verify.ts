@@ -1,5 +1,5 @@
 import { choiceFlag, printJson, stringFlag } from '@cluster/cli'
-import { urlHostname } from '@cluster/http/internal'
+import { urlHostname } from '@cluster/http'
 import { check, readCertificates } from '@cluster/pki'
 import { readPkiFile } from '@cluster/pki/internal'
 import { nameArgument, reportFormatFlag } from '../arguments.ts'

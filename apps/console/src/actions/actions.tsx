@@ -1,7 +1,7 @@
 /** The flow of every action: rights, preview, confirmation, and progress. It lives above the screens, and outlasts them. */
 import './actions.css'
 import { type Action, type ActionResult, type ActionStatus, findDenial, type Identity } from '@cluster/cluster-view'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { createContext, lazy, type ReactNode, Suspense, use, useEffect, useMemo, useState } from 'react'
 import { useIsLive, useView } from '../data/hooks.ts'
 import { Icon } from '../ui/icon.tsx'

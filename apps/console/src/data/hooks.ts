@@ -1,6 +1,6 @@
 /** How components get data from the worker. */
 import type { QueryOf, ValueOf, ViewName } from '@cluster/cluster-view'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { createContext, use, useEffect, useLayoutEffect, useState } from 'react'
 import type { WorkerClient } from './client.ts'
 

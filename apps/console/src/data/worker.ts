@@ -1,6 +1,6 @@
 /** The worker of the real console: a session with the fleetd that has served the page. */
 import { openSession } from '@cluster/cluster-view'
-import { createFetchFleetClient } from '@cluster/fleet-api/browser'
+import { createFetchFleetClient } from '@cluster/fleet-api'
 import { serveSession } from './protocol.ts'
 
 serveSession((key) => {

@@ -1,6 +1,6 @@
 /** The worker of the playground: a session with a cluster that runs in this worker. */
 import { openSession } from '@cluster/cluster-view'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 import { serveSession } from '../data/protocol.ts'
 import { decodeScript, encodeScript } from './model/controls.ts'
 import { createPlayground } from './model/playground.ts'

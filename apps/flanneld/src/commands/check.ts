@@ -28,8 +28,7 @@ export const checkCommand: Command<FlanneldCommandContext> = defineCommand({
     }
     const route = { path: `/v1/check?peer=${encodeURIComponent(peer)}`, shape }
     const answer = await queryDaemonOrStore(context, invocation, route, async (networks) => {
-      const { readOverlay } = await import('@cluster/flannel')
-      const { checkPeerAndPacketDrops } = await import('@cluster/flannel/internal')
+      const { checkPeerAndPacketDrops, readOverlay } = await import('@cluster/flannel')
       return checkPeerInAnyNetwork(networks, async (one) =>
         checkPeerAndPacketDrops(await readOverlay(one, signal), peer, one.kernel, signal),
       )

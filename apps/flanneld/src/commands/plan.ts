@@ -22,7 +22,7 @@ export const planCommand: Command<FlanneldCommandContext> = defineCommand({
   run: async (context, invocation) => {
     const { io, signal } = context
     const answer = await queryDaemonOrStore(context, invocation, { path: '/v1/plan', shape }, async (networks) => {
-      const { planDaemonStart } = await import('@cluster/flannel/internal')
+      const { planDaemonStart } = await import('@cluster/flannel')
       return { networks: await Promise.all(networks.map((network) => planDaemonStart(network, signal))) }
     })
 

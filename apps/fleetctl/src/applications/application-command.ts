@@ -5,11 +5,12 @@ import {
   type ApplicationInstance,
   type ApplicationPlan,
   type ApplicationStatus,
+  describeUnitStatus,
   type FleetRefusal,
   isFleetApiError,
+  isHealthyStatus,
   isTransientError,
 } from '@cluster/fleet-api'
-import { describeUnitStatus, isHealthyStatus } from '@cluster/fleet-api/browser'
 import {
   type ApplicationEvent,
   type ApplicationGoal,
@@ -32,7 +33,7 @@ import {
   unknownNameError,
   watchApplication,
 } from '@cluster/fleet-ops/internal'
-import { escapeControlCharacters, getOrCreate } from '@cluster/prelude/internal'
+import { escapeControlCharacters, getOrCreate } from '@cluster/prelude'
 import { isBackupUnit, type SourceProblem } from '@cluster/rollout'
 import type { FleetContext } from '../context.ts'
 import { noBlockFlag, textOrJsonFlag, timeoutFlag, timeoutMsOf, type WaitLimits } from '../flags.ts'

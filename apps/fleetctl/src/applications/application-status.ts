@@ -1,7 +1,7 @@
 /** `fleetctl status shop/`: the state of an application, and each of its instances. */
 
 import { exitCodes, printJson, renderLines, renderTable } from '@cluster/cli'
-import { describeUnitStatus } from '@cluster/fleet-api/browser'
+import { describeUnitStatus } from '@cluster/fleet-api'
 import {
   countReady,
   describeBackup,

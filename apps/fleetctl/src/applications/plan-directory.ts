@@ -2,9 +2,9 @@
 
 import { booleanFlag, renderLines, startProgress } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
-import type { LocalApplication } from '@cluster/fleet-ops/internal'
 import {
   type ApplicationPreview,
+  type LocalApplication,
   locateLine,
   type PlanOptions,
   previewApplication,
@@ -12,8 +12,7 @@ import {
   readKnownMachinesOrNone,
   readRevisionFacts,
 } from '@cluster/fleet-ops/internal'
-import { err, ok, type Result } from '@cluster/prelude'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { err, escapeControlCharacters, ok, type Result } from '@cluster/prelude'
 import type { SourceProblem } from '@cluster/rollout'
 import type { FleetContext } from '../context.ts'
 import { printSourceProblems, printStderr } from '../print/messages.ts'

@@ -1,10 +1,10 @@
 /** The plan of an `apply`, a rollback or a `scale`: a heading, and a line for each group. */
+
 import { renderLines } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import { formatBytes, joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal'
-import { escapeControlCharacters, groupBy } from '@cluster/prelude/internal'
-import { groupOf, isBackupUnit, isInstanceAffected } from '@cluster/rollout'
-import { imageDirectoryOf } from '@cluster/rollout/internal'
+import { escapeControlCharacters, groupBy } from '@cluster/prelude'
+import { groupOf, imageDirectoryOf, isBackupUnit, isInstanceAffected } from '@cluster/rollout'
 import type { TextStyle } from '../print/text-style.ts'
 
 type Group = ApplicationPlan['groups'][number]

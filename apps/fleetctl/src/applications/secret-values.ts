@@ -1,6 +1,6 @@
 /** Reads and checks the values of secrets. No message repeats a value, nor a path: it may be a value that was typed by mistake. */
 import { repeatedFlag } from '@cluster/cli'
-import { secretBytesMax } from '@cluster/fleet-api/internal'
+import { secretBytesMax } from '@cluster/fleet-api'
 import type { CommandContext } from '../context.ts'
 import { printStderr, refusal } from '../print/messages.ts'
 

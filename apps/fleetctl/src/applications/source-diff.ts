@@ -1,8 +1,9 @@
 /** The changed lines of a plan: of the user's own files, and of units whose text in the cluster no revision has. */
+
 import { renderLines, type TerminalColors } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import { type RevisionContent, readSourceChange } from '@cluster/fleet-ops/internal'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { escapeControlCharacters } from '@cluster/prelude'
 import { revisionInstances } from '@cluster/rollout'
 import { renderOptions } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'

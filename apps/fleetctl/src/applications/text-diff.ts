@@ -1,6 +1,6 @@
 /** Coloured unified diffs. Loaded on demand, with its library. */
 import type { TerminalColors } from '@cluster/cli'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { escapeControlCharacters } from '@cluster/prelude'
 import { structuredPatch } from 'diff'
 
 /** The search for the shortest diff is quadratic in the number of changed lines. */

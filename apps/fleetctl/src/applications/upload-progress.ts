@@ -1,8 +1,8 @@
 /** The progress of the upload of large files: a bar on a terminal, and a line every few seconds in a log. */
+
 import { startProgress } from '@cluster/cli'
-import type { UploadProgress } from '@cluster/fleet-ops/internal'
-import { formatBytes } from '@cluster/fleet-ops/internal'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { formatBytes, type UploadProgress } from '@cluster/fleet-ops/internal'
+import { escapeControlCharacters } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 import { printStderr } from '../print/messages.ts'
 

@@ -1,10 +1,8 @@
 /** Parses the arguments and flags of `fleetctl what-if`. */
 
 import { type Invocation, integerFlag, listFlag, stringFlag } from '@cluster/cli'
-import type { WhatIfQuestion } from '@cluster/fleet-ops/internal'
-import { parseQuestions } from '@cluster/fleet-ops/internal'
-import { err, ok, type Result } from '@cluster/prelude'
-import { nearestWords } from '@cluster/prelude/internal'
+import { parseQuestions, type WhatIfQuestion } from '@cluster/fleet-ops/internal'
+import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { metadataWarnings } from '@cluster/scheduler/internal'
 import { parseCapacity } from '@cluster/unit-file/internal'
 

@@ -23,7 +23,7 @@ import {
   readMachines,
 } from '@cluster/fleet-ops/internal'
 import type { HostUnit } from '@cluster/unit-manager'
-import { defaultUnitsDirectory } from '@cluster/unit-manager/internal'
+import { defaultUnitsDirectory } from '@cluster/unit-manager'
 import type { FleetContext } from '../context.ts'
 import { timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

@@ -12,8 +12,7 @@ import {
   printJson,
   repeatedFlag,
 } from '@cluster/cli'
-import type { FleetAccessRules } from '@cluster/fleet-api'
-import { renderLoginToken } from '@cluster/fleet-api/remote'
+import { type FleetAccessRules, renderLoginToken } from '@cluster/fleet-api'
 import {
   accessVerbs,
   checkAccess,
@@ -22,7 +21,7 @@ import {
   rolesOffText,
   shellQuoted,
 } from '@cluster/fleet-ops/internal'
-import { escapeInvisibleChars } from '@cluster/prelude/internal'
+import { escapeInvisibleChars } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { outputFlags, tableFlags } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'

@@ -1,9 +1,9 @@
 /** `fleetctl console`: serves the console of fleetd to a browser on this computer. Not in the original. */
+
 import { booleanFlag, defineCommand, exitCodes, type Invocation, integerFlag } from '@cluster/cli'
-import { isTransientError } from '@cluster/fleet-api'
-import { type ConsoleServer, openConsoleServer } from '@cluster/fleet-api/remote'
+import { type ConsoleServer, isTransientError, openConsoleServer } from '@cluster/fleet-api'
 import { findUnitOrMachine } from '@cluster/fleet-ops/internal'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { escapeControlCharacters } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
 import { openInBrowser, waitForEnter } from '../machines/desktop.ts'

@@ -1,8 +1,7 @@
 /** `fleetctl doctor` checks this machine; `doctor tls HOST` a TLS connection and its certificates. Not in fleet. */
 import { defineCommand, exitCodes, type Invocation, printJson } from '@cluster/cli'
-import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError } from '@cluster/http'
-import { urlHostname } from '@cluster/http/internal'
-import { checkHost, createLocalHostProbe, type HostCheckResult } from '@cluster/machine-setup/doctor'
+import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError, urlHostname } from '@cluster/http'
+import { checkHost, createLocalHostProbe, type HostCheckResult } from '@cluster/machine-setup'
 import {
   type Certificate,
   check,

@@ -1,7 +1,7 @@
 /** `fleetctl list-units`: lists systemd's state of each unit on each machine, and the reasons for failures. */
 
 import { renderLines } from '@cluster/cli'
-import { type FleetUnitState, type UnitStatus, unitStatusOf } from '@cluster/fleet-api/browser'
+import { type FleetUnitState, type UnitStatus, unitStatusOf } from '@cluster/fleet-api'
 import {
   type MachinesById,
   machineLabel,

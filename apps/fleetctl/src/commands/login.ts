@@ -1,14 +1,7 @@
 /** `fleetctl login`: exchanges a login line for a session, and saves it as the current context. Not in the original. */
 
 import { defineCommand } from '@cluster/cli'
-import {
-  connectSession,
-  type FleetSession,
-  isSameCluster,
-  logIn,
-  logOut,
-  parseLoginToken,
-} from '@cluster/fleet-api/remote'
+import { connectSession, type FleetSession, isSameCluster, logIn, logOut, parseLoginToken } from '@cluster/fleet-api'
 import { pluralize } from '@cluster/fleet-ops/internal'
 import { contextsPath, localContextName } from '../choose-context.ts'
 import type { CommandContext } from '../context.ts'

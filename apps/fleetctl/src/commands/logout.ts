@@ -1,7 +1,7 @@
 /** `fleetctl logout`: ends the session of a context in its cluster, and then deletes the context. Not in the original. */
 
 import { defineCommand } from '@cluster/cli'
-import { connectSession, logOut } from '@cluster/fleet-api/remote'
+import { connectSession, logOut } from '@cluster/fleet-api'
 import { contextsPath } from '../choose-context.ts'
 import type { CommandContext } from '../context.ts'
 import { updateContexts, withoutContext } from '../files/contexts-file.ts'

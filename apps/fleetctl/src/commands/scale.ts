@@ -9,7 +9,7 @@ import {
   resolveName,
   unknownNameError,
 } from '@cluster/fleet-ops/internal'
-import { nearestWord } from '@cluster/prelude/internal'
+import { nearestWord } from '@cluster/prelude'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import {
   askToChange,

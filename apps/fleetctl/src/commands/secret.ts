@@ -11,8 +11,7 @@ import {
   startProgress,
   stringFlag,
 } from '@cluster/cli'
-import type { FleetSecrets } from '@cluster/fleet-api'
-import { secretBytesMax } from '@cluster/fleet-api/internal'
+import { type FleetSecrets, secretBytesMax } from '@cluster/fleet-api'
 import {
   formatUtcMinute,
   joinTruncated,

@@ -14,7 +14,7 @@ import {
   unknownNameError,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 import { sshPortFlag, textOrJsonFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'

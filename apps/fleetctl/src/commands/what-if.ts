@@ -38,7 +38,7 @@ import {
   type WhatIfQuestion,
   whatIfErrorLines,
 } from '@cluster/fleet-ops/internal'
-import { nearestWords } from '@cluster/prelude/internal'
+import { nearestWords } from '@cluster/prelude'
 import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import { readDirectory } from '../applications/plan-directory.ts'
 import { parseWhatIfArgs, type UnresolvedWhatIfArgs, whatIfScenarioFlags } from '../arguments/what-if-question.ts'

@@ -2,9 +2,9 @@
 
 import { readFileSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import type { FleetSession } from '@cluster/fleet-api/remote'
+import type { FleetSession } from '@cluster/fleet-api'
 import { ensureDirectory, withDirectoryLock, writeFileAtomic } from '@cluster/fs'
-import { systemErrorCode } from '@cluster/http/internal'
+import { systemErrorCode } from '@cluster/http'
 import * as v from 'valibot'
 import { FleetctlError, settingsError } from '../print/messages.ts'
 

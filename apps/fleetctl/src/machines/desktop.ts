@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 
 /**
  * Opens a link in the browser, if there is a desktop. Other users can read command lines, so the browser gets a private

@@ -5,9 +5,9 @@
 
 import { mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { defaultConfigFile } from '@cluster/fleet-api/internal'
-import { parseFleetConf } from '@cluster/machine-setup/fleet-conf'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { defaultConfigFile } from '@cluster/fleet-api'
+import { parseFleetConf } from '@cluster/machine-setup'
+import { tryOrUndefined } from '@cluster/prelude'
 import type { RunProgram } from '../context.ts'
 
 export { createFileReader } from '@cluster/fleet-ops/internal/node'

@@ -1,6 +1,6 @@
 /** Prints a unit's status without systemctl, for remote machines and for those that run units as plain processes. */
 
-import { type FleetUnit, type FleetUnitState, isUnitRunning, unitStatusOf } from '@cluster/fleet-api/browser'
+import { type FleetUnit, type FleetUnitState, isUnitRunning, unitStatusOf } from '@cluster/fleet-api'
 import {
   findLogHost,
   formatJournalShort,

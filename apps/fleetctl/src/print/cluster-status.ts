@@ -1,8 +1,7 @@
 /** `fleetctl status` without a unit: the health of the whole cluster on one screen. Not in the original. */
 
 import { exitCodes, printJson, renderLines } from '@cluster/cli'
-import { isQuorumUnknown } from '@cluster/fleet-api'
-import { type FleetStoreMembership, type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
+import { type FleetStoreMembership, isQuorumUnknown, type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api'
 import {
   type ClusterStatus,
   describeRemedy,

@@ -3,10 +3,15 @@
 import { exitCodes, isInterruption, type OutputFormat, printTable, renderLines, type Table } from '@cluster/cli'
 import { type FleetRefusal, isFleetApiError } from '@cluster/fleet-api'
 import type { FleetOpsError } from '@cluster/fleet-ops/internal'
-import { ClusterError, describeError, isClusterError, type Result } from '@cluster/prelude'
-import { escapeControlCharacters, hasCause } from '@cluster/prelude/internal'
+import {
+  ClusterError,
+  describeError,
+  escapeControlCharacters,
+  hasCause,
+  isClusterError,
+  type Result,
+} from '@cluster/prelude'
 import type { SourceProblem } from '@cluster/rollout'
-
 import type { CommandContext } from '../context.ts'
 import { formatLocalTime } from './local-time.ts'
 

@@ -1,7 +1,7 @@
 /** Prints texts that come from the cluster. */
-import type { MachinesById } from '@cluster/fleet-ops/internal'
-import { withMachineLabels } from '@cluster/fleet-ops/internal'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+
+import { type MachinesById, withMachineLabels } from '@cluster/fleet-ops/internal'
+import { escapeControlCharacters } from '@cluster/prelude'
 
 /** Lines from the cluster, made fit for a terminal: machines by name, and no control characters. */
 export const forTerminal = (lines: readonly string[], machines: MachinesById): readonly string[] =>

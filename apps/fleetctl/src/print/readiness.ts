@@ -1,6 +1,6 @@
 /** The readiness, ports and uptime of a unit, as lists and `status` print them. */
 
-import { describeUnitStatus, type FleetUnitState, type UnitStatus } from '@cluster/fleet-api/browser'
+import { describeUnitStatus, type FleetUnitState, type UnitStatus } from '@cluster/fleet-api'
 import type { UnitHealth } from '@cluster/fleet-ops/internal'
 
 /** Whether the unit has `Port=` or `HealthCheck=`. */

@@ -9,7 +9,7 @@ import {
   integerFlag,
   stringFlag,
 } from '@cluster/cli'
-import { defaultConfigFile, defaultStateDirectory } from '@cluster/fleet-api/internal'
+import { defaultConfigFile, defaultStateDirectory } from '@cluster/fleet-api'
 import type { SetupRequest } from '@cluster/machine-setup'
 import type { CommandContext } from '../context.ts'
 import { timeoutFlag } from '../flags.ts'

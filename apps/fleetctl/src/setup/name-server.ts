@@ -1,7 +1,6 @@
 /** Runs `fleetctl names setup`, and prints its result. */
 import { exitCodes } from '@cluster/cli'
-import { resolvConfPath, upstreamConfPath } from '@cluster/dns/internal/host'
-import { clusterDomain, nameServerAddress } from '@cluster/dns/internal/zone'
+import { clusterDomain, nameServerAddress, resolvConfPath, upstreamConfPath } from '@cluster/dns'
 import { describeNotice, type NameSetupHost, setUpNames, undoNames } from '@cluster/machine-setup'
 import type { CommandContext } from '../context.ts'
 import { printDone, printStderr } from '../print/messages.ts'

@@ -1,6 +1,5 @@
 /** Tells the operator which secrets to change after the theft of machines. */
-import { describeError } from '@cluster/prelude'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { describeError, escapeControlCharacters } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 
 /** The warning for an application whose secrets may be missing from the history. */

@@ -17,7 +17,7 @@ import {
   unprotectedText,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { escapeControlCharacters } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 
 /** The lines that name the units whose home is one of these machines, and the way out. Call it before they are removed. */

@@ -1,4 +1,5 @@
 /** Shared code of the `list-…` commands: `--fields`, `--watch`, and unit filters. Source: docs/rules/fleet.md §10.3. */
+
 import {
   type Command,
   exitCodes,
@@ -18,7 +19,7 @@ import {
   suggestNames,
   unknownNameText,
 } from '@cluster/fleet-ops/internal'
-import { nearestWords } from '@cluster/prelude/internal'
+import { nearestWords } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { fullIdsFlag, tableFlags, watchFlag } from '../flags.ts'
 import { defineFleetCommand, type FleetCommandDeclaration } from '../fleet-command.ts'

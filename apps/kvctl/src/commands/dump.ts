@@ -1,8 +1,8 @@
 /** `dump`: prints a data directory's identity, files, snapshots and every log entry. */
 
 import { decodeLogEntry, type LoggedCommand } from '@cluster/kv-server/internal/backups'
-import type { CompareCondition } from '@cluster/kv-store/v2'
-import { isMvccCommand } from '@cluster/kv-store/v3'
+import type { CompareCondition } from '@cluster/kv-store'
+import { isMvccCommand } from '@cluster/kv-store'
 import { type ByteString, decodeUtf8ByteString } from '@cluster/prelude'
 import type { LogEntry, LogInspection } from '@cluster/wal'
 import { exitCode } from '../command.ts'

@@ -10,14 +10,14 @@ import {
   repeatedFlag,
   stringFlag,
 } from '@cluster/cli'
-import { createKeyspace } from '@cluster/fleet'
 import {
   copyStoreKeys,
+  createKeyspace,
   defaultPrefix,
   finishMigration,
   type StoreMigrationOptions,
   switchStore,
-} from '@cluster/fleet/internal'
+} from '@cluster/fleet'
 import type { ClientTls } from '@cluster/http'
 import { connectEtcd, type EtcdStore } from '@cluster/kv-client'
 import { defaultNetworkPrefix } from '@cluster/subnet/internal'

@@ -2,11 +2,9 @@
 
 import { createEtcdApi, type EtcdApi, isEtcdError } from '@cluster/etcd-api'
 import { type CallOptions, createGrpcClient, type GrpcChannel, type GrpcClient, GrpcError } from '@cluster/grpc'
-import { readTlsFiles } from '@cluster/http'
-import { defaultCrlFileForCa } from '@cluster/http/internal'
+import { defaultCrlFileForCa, readTlsFiles } from '@cluster/http'
 import { chooseServerOwnerPolicy, findLocalStoreEndpoint, resolveEndpoint } from '@cluster/kv-client/internal'
-import { createHandle, describeError, type Handle, isClusterError } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { createHandle, describeError, getOrCreate, type Handle, isClusterError } from '@cluster/prelude'
 import { parseEndpoint } from '../endpoints.ts'
 import { splitCredentials } from '../open-api.ts'
 import { failure, reasonOf, type V3Context, v3Exit } from './command.ts'

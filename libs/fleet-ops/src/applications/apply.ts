@@ -1,7 +1,7 @@
 /** `apply` of `FleetOps`: build, plan, commit and wait, with every failure as an error. */
 
-import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api/browser'
-import { assert } from '@cluster/prelude/internal'
+import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api'
+import { assert } from '@cluster/prelude'
 import { createSourceTree, type SourceEntry, type SourceTree } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
 import { outcomeError } from '../data/outcome-errors.ts'

@@ -1,5 +1,5 @@
 /** Uploads the files of a revision that the cluster lacks, and commits it. */
-import type { ApplicationPlan } from '@cluster/fleet-api/browser'
+import type { ApplicationPlan } from '@cluster/fleet-api'
 import type { ApplyOptions, LargeFile, Revision } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
 import { FleetOpsError } from '../errors.ts'

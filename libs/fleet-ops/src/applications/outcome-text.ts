@@ -1,6 +1,6 @@
 /** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
-import { type ApplicationInstance, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api/browser'
-import { downgradeCommand, secretsOfCause } from '@cluster/rollout/internal'
+import { type ApplicationInstance, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api'
+import { downgradeCommand, secretsOfCause } from '@cluster/rollout'
 import { isLoginSecret } from '@cluster/unit-file'
 import { warnOfAnonymousVolumes } from '../anonymous-volumes.ts'
 import { renderFailedTransfer } from '../data/outcome-text.ts'

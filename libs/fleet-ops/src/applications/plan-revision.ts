@@ -1,5 +1,5 @@
 /** Plans a revision, with the digests of the image tags that it needs. See docs/decisions/054-image-digests.md. */
-import type { ApplicationPlan, FleetRefusal } from '@cluster/fleet-api/browser'
+import type { ApplicationPlan, FleetRefusal } from '@cluster/fleet-api'
 import { describeRefusal, type Revision } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
 import type { CommitOptions } from './commit-revision.ts'

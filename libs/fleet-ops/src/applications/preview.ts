@@ -1,6 +1,6 @@
 /** What an `apply` would do. `fleetctl apply`, `diff` and `FleetOps` all get their plan here. */
 import type { NewStorage } from '@cluster/compose'
-import type { ApplicationPlan } from '@cluster/fleet-api/browser'
+import type { ApplicationPlan } from '@cluster/fleet-api'
 import { isInstanceAffected } from '@cluster/rollout'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { listedUnits, matchGlob } from '@cluster/unit-file/internal'

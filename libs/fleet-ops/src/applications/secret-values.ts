@@ -1,6 +1,6 @@
 /** The values of secrets that come with a revision. */
-import { isFleetApiError } from '@cluster/fleet-api/browser'
-import { portableLatin1Codec } from '@cluster/prelude/internal'
+import { isFleetApiError } from '@cluster/fleet-api'
+import { portableLatin1Codec } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { retryUpload } from './upload-retry.ts'
 

@@ -1,5 +1,5 @@
 /** Reads both versions of a source file that differs between two revisions. */
-import type { ApplicationPlan } from '@cluster/fleet-api/browser'
+import type { ApplicationPlan } from '@cluster/fleet-api'
 import type { OpsContext } from '../context.ts'
 import { formatBytes } from '../data/backups.ts'
 import { type RevisionContent, readBlob } from './commit-revision.ts'

@@ -1,7 +1,6 @@
 /** Uploads large files to the members, in parts, so that an upload survives a slow line and a lost connection. */
-import { isFleetApiError } from '@cluster/fleet-api/browser'
-import { describeError } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { isFleetApiError } from '@cluster/fleet-api'
+import { describeError, systemClock } from '@cluster/prelude'
 import type { FileRefusal, LargeFile } from '@cluster/rollout'
 import { isAborted, type OpsContext, unlessFailed } from '../context.ts'
 import { FleetOpsError } from '../errors.ts'

@@ -1,6 +1,6 @@
 /** When the upload of a revision's files or secrets is retried. Uploads are idempotent, and take effect only with the commit. */
-import { isFleetApiError, isTransientError } from '@cluster/fleet-api/browser'
-import { systemClock } from '@cluster/prelude/system'
+import { isFleetApiError, isTransientError } from '@cluster/fleet-api'
+import { systemClock } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 
 /** The requests in a row that may fail, and the pause after each. */

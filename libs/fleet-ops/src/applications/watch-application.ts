@@ -1,6 +1,6 @@
 /** Follows an application until the leader has finished a commit. It only reads, so ending it changes nothing. */
 
-import type { ApplicationStatus } from '@cluster/fleet-api/browser'
+import type { ApplicationStatus } from '@cluster/fleet-api'
 import type { OpsContext } from '../context.ts'
 import { findActiveTransfer, findFailedRestore } from '../data/backups.ts'
 import {

@@ -1,7 +1,6 @@
 /** Operations on the cluster's CA: finding machines by their certificates, revoking, renewing and rotating. */
-import { type FleetAuthority, type FleetCertificate, isTransientError } from '@cluster/fleet-api/browser'
-import { ok, type Result } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { type FleetAuthority, type FleetCertificate, isTransientError } from '@cluster/fleet-api'
+import { assert, ok, type Result } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { poll, runOperation } from '../wait/poll.ts'
 import { findMachine, findMachines } from './find-machine.ts'

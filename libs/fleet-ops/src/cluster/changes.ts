@@ -1,7 +1,5 @@
 /** Tells a view of the cluster when to refresh, from fleetd's event stream. */
-import { isClusterError } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
-import { systemClock } from '@cluster/prelude/system'
+import { createTrigger, isClusterError, systemClock } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 
 /** The polling interval when there is no event stream, as with `--driver=etcd` or an unreachable fleetd. */

@@ -1,6 +1,6 @@
 /** Predicts fleetd's authorization decision for a user, like `kubectl auth can-i`. */
 import { decideAccess, type FleetAccess, fleetAccessRules } from '@cluster/auth'
-import type { FleetAccessRules } from '@cluster/fleet-api/browser'
+import type { FleetAccessRules } from '@cluster/fleet-api'
 import { groupOf } from '@cluster/rollout'
 import { parseFleetName, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'

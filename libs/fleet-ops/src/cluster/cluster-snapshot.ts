@@ -1,7 +1,7 @@
 /** Converts the lists of the fleet API into the scheduler's input. */
 
-import type { FleetHomes, FleetSteps, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
-import { getOrCreate } from '@cluster/prelude/internal'
+import type { FleetHomes, FleetSteps, FleetUnit, FleetUnitState } from '@cluster/fleet-api'
+import { getOrCreate } from '@cluster/prelude'
 import {
   type ClusterState,
   fleetRankOnly,

@@ -1,6 +1,6 @@
 /** Drains machines: sets the cordons, and waits until every unit that fits elsewhere is ready there. */
 
-import type { FleetBackup, FleetErrorResponse } from '@cluster/fleet-api/browser'
+import type { FleetBackup, FleetErrorResponse } from '@cluster/fleet-api'
 import { conflictAnswer, type OpsContext } from '../context.ts'
 import { findActiveTransfer } from '../data/backups.ts'
 import { followTransfer, type TransferEvent, type TransferOutcome } from '../data/transfer.ts'

@@ -3,9 +3,8 @@
  * without its domain.
  */
 
-import type { FleetMachine } from '@cluster/fleet-api/browser'
-import { err, ok, type Result } from '@cluster/prelude'
-import { canonicalIpAddress, nearestWords } from '@cluster/prelude/internal'
+import type { FleetMachine } from '@cluster/fleet-api'
+import { canonicalIpAddress, err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { matchGlob } from '@cluster/unit-file/internal'
 import { isGlobPattern } from '../files/unit-argument.ts'
 import { joinTruncated } from '../text.ts'

@@ -1,8 +1,7 @@
 /** Follows the event log. */
 
-import { type EventQuery, isTransientError, type RecordedEvent } from '@cluster/fleet-api/browser'
-import { lastTimeOf } from '@cluster/fleet-api/internal'
-import { systemClock } from '@cluster/prelude/system'
+import { type EventQuery, isTransientError, lastTimeOf, type RecordedEvent } from '@cluster/fleet-api'
+import { systemClock } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 
 /** Most events that are remembered, to recognise them when fleetd lists them again. */

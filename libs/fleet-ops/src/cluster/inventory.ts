@@ -2,9 +2,9 @@
  * All machines of a cluster, with the role and address that their certificates prove. A machine reports its own name,
  * address and role, so an agent can report those of another machine.
  */
-import type { FleetCertificate } from '@cluster/fleet-api/browser'
-import { addressLabel } from '@cluster/fleet-api/internal'
-import { canonicalIpAddress } from '@cluster/prelude/internal'
+import type { FleetCertificate } from '@cluster/fleet-api'
+import { addressLabel } from '@cluster/fleet-api'
+import { canonicalIpAddress } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { hostNames, type MachineDetails, type MachinesById } from './machine-label.ts'
 import { readKnownMachines } from './read-snapshot.ts'

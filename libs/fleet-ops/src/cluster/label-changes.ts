@@ -1,5 +1,5 @@
 /** Changes of a machine's labels (its metadata): their syntax, and their effect on units. */
-import type { MetadataChange } from '@cluster/fleet-api/browser'
+import type { MetadataChange } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { Machine } from '@cluster/scheduler'
 import type { WhatIfScenario } from '../predict/prediction.ts'

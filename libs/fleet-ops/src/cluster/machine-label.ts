@@ -1,5 +1,5 @@
 /** How lists and messages show a machine: by host name, or as the original fleetctl does (docs/rules/fleet.md §10.3). */
-import type { FleetKnownMachine, FleetMachine } from '@cluster/fleet-api/browser'
+import type { FleetKnownMachine, FleetMachine } from '@cluster/fleet-api'
 
 /** A machine from either list of the API. One without a `state` is up. */
 export type MachineDetails = FleetMachine & Partial<FleetKnownMachine>

@@ -1,6 +1,6 @@
 /** Resolves an argument that names a machine, or a unit on it. Source: docs/rules/fleet.md §10.4. */
 
-import type { FleetMachine } from '@cluster/fleet-api/browser'
+import type { FleetMachine } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
 import { requireOneUnit } from '../units/require-name.ts'
 import { type NameContext, parseName } from '../units/resolve-names.ts'

@@ -1,6 +1,6 @@
 /** Reads all units, unit states and machines from the API, as input for `why` and `what-if`. */
 
-import type { FleetClient } from '@cluster/fleet-api/browser'
+import type { FleetClient } from '@cluster/fleet-api'
 import { type OpsContext, unlessFailed } from '../context.ts'
 import { type FleetSnapshot, toFleetSnapshot } from './cluster-snapshot.ts'
 import { type MachinesById, machinesById } from './machine-label.ts'

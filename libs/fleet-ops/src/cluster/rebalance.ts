@@ -1,6 +1,6 @@
 /** Proposes a rebalance and follows it. The leader carries it out by itself. */
 
-import type { FleetRebalancePlan } from '@cluster/fleet-api/browser'
+import type { FleetRebalancePlan } from '@cluster/fleet-api'
 import type { OpsContext } from '../context.ts'
 import {
   findOpenRebalanceMoves,

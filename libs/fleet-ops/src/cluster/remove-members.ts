@@ -1,5 +1,5 @@
 /** Takes machines out of the cluster or its store. A member leaves only when the others have its large files. */
-import { isFleetApiError } from '@cluster/fleet-api/browser'
+import { isFleetApiError } from '@cluster/fleet-api'
 import type { OpsContext } from '../context.ts'
 import { poll } from '../wait/poll.ts'
 import {

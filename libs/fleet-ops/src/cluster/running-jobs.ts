@@ -1,6 +1,6 @@
 /** The oneshots that are in a run, for previews and for the progress of a drain. */
-import type { FleetUnitState } from '@cluster/fleet-api/browser'
-import { isExecuting, isOneshot } from '@cluster/fleet-api/internal'
+import type { FleetUnitState } from '@cluster/fleet-api'
+import { isExecuting, isOneshot } from '@cluster/fleet-api'
 import type { FleetSnapshot } from './cluster-snapshot.ts'
 
 /** The states of the oneshots that are running now. */

@@ -1,5 +1,5 @@
 /** Follows the replacement of the cluster's key for secrets. */
-import { isTransientError } from '@cluster/fleet-api/browser'
+import { isTransientError } from '@cluster/fleet-api'
 import type { OpsContext } from '../context.ts'
 import { poll } from '../wait/poll.ts'
 

@@ -1,5 +1,5 @@
 /** Tells which steps the leader has under way, and what the next ones wait for. */
-import type { FleetSteps } from '@cluster/fleet-api/browser'
+import type { FleetSteps } from '@cluster/fleet-api'
 import { groupOf } from '@cluster/rollout'
 
 /** Why the next steps of these units' groups wait, one line for each group. */

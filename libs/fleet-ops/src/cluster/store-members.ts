@@ -1,5 +1,5 @@
 /** The members of the store inside fleetd: finding them by name, and waiting for a change of membership. */
-import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
+import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api'
 import { isClusterError } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { poll } from '../wait/poll.ts'

@@ -1,5 +1,5 @@
 /** The sentences about the store and its members. */
-import { type FleetStoreMember, type FleetStoreMembership, isQuorumUnknown } from '@cluster/fleet-api/browser'
+import { type FleetStoreMember, type FleetStoreMembership, isQuorumUnknown } from '@cluster/fleet-api'
 import type { Remedy } from '../health/remedy.ts'
 import { pluralize } from '../text.ts'
 

@@ -1,6 +1,6 @@
 /** The timers of a cluster, with their last and next runs. */
-import type { FleetUnit, FleetUnitState, JobResult } from '@cluster/fleet-api/browser'
-import { describeInterruption } from '@cluster/fleet-api/internal'
+import type { FleetUnit, FleetUnitState, JobResult } from '@cluster/fleet-api'
+import { describeInterruption } from '@cluster/fleet-api'
 import { triggeredUnitName } from '@cluster/unit-file'
 import { isGlobalUnit } from './cluster-snapshot.ts'
 

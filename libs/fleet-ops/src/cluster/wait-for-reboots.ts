@@ -1,7 +1,7 @@
 /** Watches queued reboots. The leader does the work, so the wait may end or lose its connection at any time. */
 
-import type { FleetRefusal } from '@cluster/fleet-api/browser'
-import { type FleetReboot, isTransientError } from '@cluster/fleet-api/browser'
+import type { FleetRefusal } from '@cluster/fleet-api'
+import { type FleetReboot, isTransientError } from '@cluster/fleet-api'
 import { conflictAnswer, type OpsContext } from '../context.ts'
 import { judgeReboot } from '../effects/reboot.ts'
 import type { ClusterProblem } from '../health/problem.ts'

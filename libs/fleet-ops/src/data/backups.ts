@@ -1,5 +1,5 @@
 /** Finds the backup of a unit, and puts its state into words. Machines are named by their full ID. Pure. */
-import type { FleetBackup, FleetHomes } from '@cluster/fleet-api/browser'
+import type { FleetBackup, FleetHomes } from '@cluster/fleet-api'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { formatAge, formatUtcMinute } from '../format-age.ts'
 import { shellQuoted } from '../text.ts'

@@ -1,6 +1,6 @@
 /** Which units have their data on a machine, and what a move or the machine's removal leaves behind. */
-import type { FleetBackup, FleetUnit } from '@cluster/fleet-api/browser'
-import { groupBy } from '@cluster/prelude/internal'
+import type { FleetBackup, FleetUnit } from '@cluster/fleet-api'
+import { groupBy } from '@cluster/prelude'
 import type { Unit } from '@cluster/scheduler'
 import { indexCompanions, readPlacementSettings } from '@cluster/scheduler/internal'
 import { type FleetSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'

@@ -1,6 +1,6 @@
 /** Every volume and directory in which units keep data, with its machine and its backup. Pure. */
-import type { FleetBackup } from '@cluster/fleet-api/browser'
-import { getOrCreate } from '@cluster/prelude/internal'
+import type { FleetBackup } from '@cluster/fleet-api'
+import { getOrCreate } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import { dataKey, dataName, findDataPlaces } from '@cluster/unit-file/internal'
 import { isTemplate } from '../files/unit-argument.ts'

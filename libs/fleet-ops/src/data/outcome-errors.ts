@@ -1,5 +1,5 @@
 /** The outcomes of backups and transfers as the errors of `FleetOps`. */
-import type { FleetBackup } from '@cluster/fleet-api/browser'
+import type { FleetBackup } from '@cluster/fleet-api'
 import { FleetOpsError, type FleetOpsErrorCode } from '../errors.ts'
 import type { BackupOutcome } from './backups.ts'
 import { renderBackupOutcome, renderTransferOutcome } from './outcome-text.ts'

@@ -1,5 +1,5 @@
 /** What a transfer will do, and how a backup or a transfer has ended, in words. Machines are named by their full ID. Pure. */
-import { describeUnitStatus, type FleetBackup } from '@cluster/fleet-api/browser'
+import { describeUnitStatus, type FleetBackup } from '@cluster/fleet-api'
 import { isBackupUnit } from '@cluster/rollout'
 import { shellQuoted } from '../text.ts'
 import {

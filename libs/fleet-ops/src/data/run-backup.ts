@@ -1,7 +1,6 @@
 /** Makes a backup now: starts the service of a backup set, and waits for the result of that run. */
-import type { ApplicationStatus, FleetBackup, FleetUnitState } from '@cluster/fleet-api/browser'
-import { isBackupUnit } from '@cluster/rollout'
-import { destroyingRefusal } from '@cluster/rollout/internal'
+import type { ApplicationStatus, FleetBackup, FleetUnitState } from '@cluster/fleet-api'
+import { destroyingRefusal, isBackupUnit } from '@cluster/rollout'
 import { conflictReason, type OpsContext } from '../context.ts'
 import { instancesOf } from '../effects/rollout.ts'
 import { FleetOpsError } from '../errors.ts'

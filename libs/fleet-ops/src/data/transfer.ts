@@ -1,6 +1,6 @@
 /** Follows a move with data, or a restore, until the units are ready. It only reads, so ending it changes nothing. */
-import { type FleetBackup, isHealthyStatus } from '@cluster/fleet-api/browser'
-import { assert } from '@cluster/prelude/internal'
+import { type FleetBackup, isHealthyStatus } from '@cluster/fleet-api'
+import { assert } from '@cluster/prelude'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { readSnapshot } from '../cluster/read-snapshot.ts'

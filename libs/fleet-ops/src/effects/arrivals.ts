@@ -1,6 +1,6 @@
 /** Checks whether the units that a drain or a move has moved are ready on their new machines. */
-import { type FleetUnitState, isUnitReady } from '@cluster/fleet-api/browser'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { type FleetUnitState, isUnitReady } from '@cluster/fleet-api'
+import { getOrCreate } from '@cluster/prelude'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { createStartOutcomeChecker, type StartOutcome, type StartOutcomeChecker } from '../wait/start-outcome.ts'

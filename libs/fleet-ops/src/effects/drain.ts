@@ -1,6 +1,6 @@
 /** Decides how far a drain has come, and whether it is done. */
 
-import type { FleetUnitState } from '@cluster/fleet-api/browser'
+import type { FleetUnitState } from '@cluster/fleet-api'
 import { describeWait, groupOf } from '@cluster/rollout'
 import { type FleetSnapshot, isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { findRunningJobs } from '../cluster/running-jobs.ts'

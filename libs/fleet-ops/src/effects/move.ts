@@ -1,6 +1,6 @@
 /** Decides whether a requested move is done. */
 
-import type { RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
+import type { RouteResponseBody, Routes } from '@cluster/fleet-api'
 import { stepWaitsOf, unitsInMoveSteps } from '../cluster/step-progress.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { createArrivalCheck, type DrainArrivals } from './arrivals.ts'

@@ -1,7 +1,7 @@
 /** Decides which moves of a rebalance are over, and how they have ended. */
 
-import { type FleetSteps, type FleetUnit, type FleetUnitState, isUnitReady } from '@cluster/fleet-api/browser'
-import { rebalanceCause } from '@cluster/rollout/internal'
+import { type FleetSteps, type FleetUnit, type FleetUnitState, isUnitReady } from '@cluster/fleet-api'
+import { rebalanceCause } from '@cluster/rollout'
 import type { RebalanceMove } from '@cluster/scheduler'
 
 /** One move of a rebalance. `from` and `to` are machine IDs; `movesWith` is the unit that takes a companion along. */

@@ -1,5 +1,5 @@
 /** Decides how far the leader has come with a commit of an application. Pure. */
-import type { ApplicationInstance, ApplicationPlan, ApplicationStatus, FleetBackup } from '@cluster/fleet-api/browser'
+import type { ApplicationInstance, ApplicationPlan, ApplicationStatus, FleetBackup } from '@cluster/fleet-api'
 import { groupOf } from '@cluster/rollout'
 import type { UnitFailureKind } from '@cluster/unit-file'
 import type { BackupEvent } from '../data/backups.ts'

@@ -1,7 +1,7 @@
 /** Groups machines by the reason why they can or cannot run a unit, so that a thousand machines fit in a few lines. */
 
-import type { MachinePlacementVerdict, PlacementExplanation } from '@cluster/fleet-api/browser'
-import { groupBy as groupByKey } from '@cluster/prelude/internal'
+import type { MachinePlacementVerdict, PlacementExplanation } from '@cluster/fleet-api'
+import { groupBy as groupByKey } from '@cluster/prelude'
 import { createVerdictLineLookup, type FileLine, type UnitSourceLookup } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
 

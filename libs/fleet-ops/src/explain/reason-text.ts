@@ -1,6 +1,6 @@
 /** Formats the reasons that agents report for failed or waiting units. */
 
-import type { FleetUnitState, UnitFailureReason } from '@cluster/fleet-api/browser'
+import type { FleetUnitState, UnitFailureReason } from '@cluster/fleet-api'
 import { formatFileLine, type UnitSource } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
 import { deriveUnitFailureReason } from '../wait/unit-status.ts'

@@ -1,5 +1,5 @@
 /** Says where units have their data, and what an operator can do when a unit and its data are apart. Pure. */
-import type { FleetBackup } from '@cluster/fleet-api/browser'
+import type { FleetBackup } from '@cluster/fleet-api'
 import { replacedMachineId } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import { findLocalData } from '@cluster/unit-file/internal'

@@ -3,8 +3,8 @@
  * would make the unit schedulable.
  */
 
-import type { PlacementExplanation } from '@cluster/fleet-api/browser'
-import { toApiUnitExplanation } from '@cluster/fleet-api/internal'
+import type { PlacementExplanation } from '@cluster/fleet-api'
+import { toApiUnitExplanation } from '@cluster/fleet-api'
 import {
   createPlanner,
   type Explanation,

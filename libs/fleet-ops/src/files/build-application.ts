@@ -1,10 +1,9 @@
 /** Builds the revision of a directory, whether it has unit files or a Compose project. fleetctl and the SDK both do it here. */
-import { err, ok, type Result } from '@cluster/prelude'
-import { buildRevision, type SourceProblem, type SourceTree } from '@cluster/rollout'
-import { errorAt, readUnitSources, warningAt } from '@cluster/rollout/internal'
-import { isDropInPath } from '@cluster/unit-file/internal'
-import type { ApplicationSource, BuiltApplication } from './application-source.ts'
 import { composeFileOf, isComposePath } from './compose-file.ts'
+import { type ApplicationSource, type BuiltApplication } from './application-source.ts'
+import { isDropInPath } from '@cluster/unit-file/internal'
+import { errorAt, readUnitSources, warningAt, buildRevision, type SourceProblem, type SourceTree } from '@cluster/rollout'
+import { err, ok, type Result } from '@cluster/prelude'
 
 /** The Compose file that a directory, or its file `only`, stands for. Unit files take precedence. */
 export function findComposeFile(files: SourceTree, only: string | undefined): string | undefined {

@@ -3,32 +3,12 @@
  * generated units with the plain ones, and reports every finding at a line of the user's own file.
  */
 
-import type { SourceProblem } from '@cluster/rollout'
-import { findHiddenUnitDirectory, isResolvedByApply, readUnitSources } from '@cluster/rollout/internal'
-import {
-  type LintFile,
-  type LintFinding,
-  type QuadletFile,
-  readOptionsOrEmpty,
-  translateQuadlet,
-} from '@cluster/unit-file'
-import {
-  type ClusterUnits,
-  createSourceLineFinder,
-  decodeBytes,
-  directoryOf,
-  fileNameOf,
-  findIgnoredUnitFiles,
-  isDropInPath,
-  isError,
-  isQuadletFile,
-  needsApply,
-  type SourceLineFinder,
-  translateQuadletSet,
-} from '@cluster/unit-file/internal'
-import { readApplication } from './read-application.ts'
-import type { LocalDirectory, UnitFileReader } from './read-unit-files.ts'
 import { buildForSubmission } from './shipped-files.ts'
+import { type LocalDirectory, type UnitFileReader } from './read-unit-files.ts'
+import { readApplication } from './read-application.ts'
+import { type ClusterUnits, createSourceLineFinder, decodeBytes, directoryOf, fileNameOf, findIgnoredUnitFiles, isDropInPath, isError, isQuadletFile, needsApply, type SourceLineFinder, translateQuadletSet } from '@cluster/unit-file/internal'
+import { type LintFile, type LintFinding, type QuadletFile, readOptionsOrEmpty, translateQuadlet } from '@cluster/unit-file'
+import { findHiddenUnitDirectory, isResolvedByApply, readUnitSources, type SourceProblem } from '@cluster/rollout'
 
 /** The files to lint, and the means to read what lies beside them. */
 export type LintSources = {

@@ -1,18 +1,16 @@
 /** Reads a directory, or a single file, as an application. `apply`, `start`, `diff`, `what-if` and `lint` all do it here. */
 
-import type { TextFile } from '@cluster/compose'
-import { err, ok, type Result } from '@cluster/prelude'
-import { isPathWithin } from '@cluster/prelude/internal'
-import type { SourceProblem, SourceTree } from '@cluster/rollout'
-import { errorAt, homeUnitOf, readUnitSources, walkTree, warningAt } from '@cluster/rollout/internal'
-import { directoryOf, fileNameOf } from '@cluster/unit-file/internal'
-import type { ApplicationSource, BuiltApplication } from './application-source.ts'
-import { buildApplication, findComposeFile } from './build-application.ts'
-import { isComposeOverride } from './compose-file.ts'
-import { layerTrees } from './overlay.ts'
+import { type LineLocator } from './unit-argument.ts'
+import { type LocalDirectory, type UnitFileReader } from './read-unit-files.ts'
 import { createLineLocator } from './quadlet-units.ts'
-import type { LocalDirectory, UnitFileReader } from './read-unit-files.ts'
-import type { LineLocator } from './unit-argument.ts'
+import { layerTrees } from './overlay.ts'
+import { isComposeOverride } from './compose-file.ts'
+import { buildApplication, findComposeFile } from './build-application.ts'
+import { type ApplicationSource, type BuiltApplication } from './application-source.ts'
+import { directoryOf, fileNameOf } from '@cluster/unit-file/internal'
+import { errorAt, homeUnitOf, readUnitSources, walkTree, warningAt, type SourceProblem, type SourceTree } from '@cluster/rollout'
+import { isPathWithin, err, ok, type Result } from '@cluster/prelude'
+import { type TextFile } from '@cluster/compose'
 
 /** The options of `readApplication`. Spread `readRevisionFacts` into them, to build for a cluster. */
 export type ReadApplicationOptions = Omit<ApplicationSource, 'files' | 'only' | 'directoryName' | 'overrides'> & {

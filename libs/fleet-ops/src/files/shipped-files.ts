@@ -1,7 +1,7 @@
 /** Builds the units of a single Quadlet file with the local files that come along. The rules are those of `apply`. */
 
 import type { SourceProblem, SourceTree } from '@cluster/rollout'
-import { attributesOf, expandUnitPath, readShareable, walkShippedPath } from '@cluster/rollout/internal'
+import { attributesOf, expandUnitPath, readShareable, walkShippedPath } from '@cluster/rollout'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import {
   buildClusterUnits,

@@ -1,5 +1,5 @@
 /** Finds the text whose line numbers messages cite: the local file if it matches, else the stored unit's text. */
-import type { FleetUnit } from '@cluster/fleet-api/browser'
+import type { FleetUnit } from '@cluster/fleet-api'
 import type { PlacementVerdict } from '@cluster/scheduler'
 import { createDecidingLineFinder } from '@cluster/scheduler/internal'
 import { hashOptions, renderOptions } from '@cluster/unit-file'

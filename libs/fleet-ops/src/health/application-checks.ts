@@ -1,7 +1,7 @@
 /** Tells an update that is under way from one that has failed or is stuck. Pure. */
 
-import type { ApplicationStatus, UnitStatusKind } from '@cluster/fleet-api/browser'
-import { isMajority } from '@cluster/prelude/internal'
+import type { ApplicationStatus, UnitStatusKind } from '@cluster/fleet-api'
+import { isMajority } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import { isFailingLater } from '../applications/outcome-text.ts'
 import type { ClusterFacts } from './facts.ts'

@@ -1,11 +1,6 @@
 /** The verdict of `fleetctl status shop/`. */
-import {
-  type ApplicationInstance,
-  type ApplicationStatus,
-  type FleetBackup,
-  isHealthyStatus,
-} from '@cluster/fleet-api/browser'
-import { systemClock } from '@cluster/prelude/system'
+import { type ApplicationInstance, type ApplicationStatus, type FleetBackup, isHealthyStatus } from '@cluster/fleet-api'
+import { systemClock } from '@cluster/prelude'
 import { isBackupUnit } from '@cluster/rollout'
 import { countReady } from '../applications/outcome-text.ts'
 import { type OpsContext, undefinedIfNotFound } from '../context.ts'

@@ -5,7 +5,7 @@ import type {
   FleetKnownMachine,
   FleetStoreMembership,
   UnitStatusKind,
-} from '@cluster/fleet-api/browser'
+} from '@cluster/fleet-api'
 import { warnOfAnonymousVolumes } from '../anonymous-volumes.ts'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import type { MachinesById } from '../cluster/machine-label.ts'

@@ -1,5 +1,5 @@
 /** Reports backups that fail or are late, and tells a pause for a backup or a transfer from an outage. Pure. */
-import type { FleetBackup, UnitStatusKind } from '@cluster/fleet-api/browser'
+import type { FleetBackup, UnitStatusKind } from '@cluster/fleet-api'
 import { isBackupUnit } from '@cluster/rollout'
 import {
   backupCommand,

@@ -1,5 +1,5 @@
 /** The sentence and the remedy for engines that `engine/version` has paused. Pure. */
-import type { FleetEngineLeader } from '@cluster/fleet-api/browser'
+import type { FleetEngineLeader } from '@cluster/fleet-api'
 import { shellQuoted } from '../text.ts'
 import type { Remedy } from './remedy.ts'
 

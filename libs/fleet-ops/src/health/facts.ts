@@ -12,10 +12,9 @@ import type {
   FleetUnit,
   FleetUnitState,
   RescheduleBrakeStatus,
-} from '@cluster/fleet-api/browser'
-import { isFleetApiError } from '@cluster/fleet-api/browser'
-import { describeError } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+} from '@cluster/fleet-api'
+import { isFleetApiError } from '@cluster/fleet-api'
+import { describeError, systemClock } from '@cluster/prelude'
 import { type MachinesById, machinesById } from '../cluster/machine-label.ts'
 import { isAborted, type OpsContext, undefinedIfNotFound, undefinedOnAgent } from '../context.ts'
 

@@ -1,5 +1,5 @@
 /** Members that have returned with data from the past, and second clusters. See docs/operating.md. Pure. */
-import type { FleetStoreConflict } from '@cluster/fleet-api/browser'
+import type { FleetStoreConflict } from '@cluster/fleet-api'
 import type { StoreFacts } from './facts.ts'
 import { type ClusterProblem, problemText } from './problem.ts'
 import type { Remedy } from './remedy.ts'

@@ -1,6 +1,6 @@
 /** Reports the runs of oneshots that were cut off, the failures that a move has hidden, and the jobs that are awaited. Pure. */
-import type { FleetUnit } from '@cluster/fleet-api/browser'
-import { isExecuting } from '@cluster/fleet-api/internal'
+import type { FleetUnit } from '@cluster/fleet-api'
+import { isExecuting } from '@cluster/fleet-api'
 import { createLoadOnlyCheck } from '../units/load-only.ts'
 import type { ClusterFacts } from './facts.ts'
 import type { ClusterProblem } from './problem.ts'

@@ -1,6 +1,6 @@
 /** The checks of machines and of the engine. Pure. */
 
-import { ipAddressScope } from '@cluster/prelude/internal'
+import { ipAddressScope } from '@cluster/prelude'
 import { indexMembersByName } from '../cluster/inventory.ts'
 import type { ClusterFacts } from './facts.ts'
 import type { ClusterProblem } from './problem.ts'

@@ -1,8 +1,8 @@
 /** The health of a cluster as Prometheus gauges. apps/fleetd/prometheus/alerts.yml has alert rules for them. */
 
-import { canAcknowledge, type FleetKnownMachine, isQuorumUnknown } from '@cluster/fleet-api/browser'
+import { canAcknowledge, type FleetKnownMachine, isQuorumUnknown } from '@cluster/fleet-api'
 import type { Meter } from '@cluster/prelude'
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import type { ClusterStatus } from './assess.ts'
 import { problemKinds } from './problem.ts'
 

@@ -1,5 +1,5 @@
 /** Gives each finding its kind, its message and its remedy. Pure. */
-import { addressLabel, describeInterruption, newMachineIdCommand } from '@cluster/fleet-api/internal'
+import { addressLabel, describeInterruption, newMachineIdCommand } from '@cluster/fleet-api'
 import { reachedLimitText } from '@cluster/scheduler/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { haltedRemedy, renderKeptGroups, renderUpdateFailure } from '../applications/outcome-text.ts'

@@ -6,7 +6,7 @@ import type {
   JobResult,
   UnitFailureReason,
   UnitStatusKind,
-} from '@cluster/fleet-api/browser'
+} from '@cluster/fleet-api'
 import type { ReachedLimit } from '@cluster/scheduler'
 import type { BackupFailure } from '../data/backups.ts'
 import type { EnginePause } from './engine-pause-text.ts'

@@ -1,5 +1,5 @@
 /** Tells a reboot that is under way from one that is stuck. Pure. */
-import type { FleetReboot } from '@cluster/fleet-api/browser'
+import type { FleetReboot } from '@cluster/fleet-api'
 import { machinesById } from '../cluster/machine-label.ts'
 import { findStoreMembers } from '../cluster/store-members.ts'
 import { pluralize } from '../text.ts'

@@ -1,6 +1,6 @@
 /** The health of a whole cluster: counts, and the problems that need an operator's attention. */
 
-import type { FleetUnitState } from '@cluster/fleet-api/browser'
+import type { FleetUnitState } from '@cluster/fleet-api'
 import { isMachineUp, machinesById } from '../cluster/machine-label.ts'
 import { readKnownMachines } from '../cluster/read-snapshot.ts'
 import { defaultRebalanceMoves } from '../cluster/rebalance.ts'

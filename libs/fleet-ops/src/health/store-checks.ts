@@ -3,8 +3,8 @@
  * member or survives the loss of one. Pure.
  */
 
-import { canAcknowledge, isQuorumUnknown } from '@cluster/fleet-api/browser'
-import { groupBy } from '@cluster/prelude/internal'
+import { canAcknowledge, isQuorumUnknown } from '@cluster/fleet-api'
+import { groupBy } from '@cluster/prelude'
 import { storeMemberAddress } from '../cluster/store-text.ts'
 import type { ClusterFacts, StoreFacts } from './facts.ts'
 import type { ClusterProblem } from './problem.ts'

@@ -1,6 +1,6 @@
 /** Tells a unit that is in an orderly move, restart or first start from one that has a problem. Pure. */
-import type { UnitStatusKind } from '@cluster/fleet-api/browser'
-import { groupBy } from '@cluster/prelude/internal'
+import type { UnitStatusKind } from '@cluster/fleet-api'
+import { groupBy } from '@cluster/prelude'
 import type { ClusterFacts } from './facts.ts'
 import type { UnitHealth } from './unit-health.ts'
 

@@ -1,4 +1,4 @@
-import type { FleetMachine, FleetUnit, FleetUnitState, UnitStatusKind } from '@cluster/fleet-api/browser'
+import type { FleetMachine, FleetUnit, FleetUnitState, UnitStatusKind } from '@cluster/fleet-api'
 import { parseUnitOptions } from '@cluster/testing/support/api-cluster'
 import { hashOptions, type UnitFailureKind } from '@cluster/unit-file'
 import { expect, it } from 'vitest'

@@ -9,8 +9,8 @@ import {
   type UnitStatusKind,
   unitStatusKinds,
   unitStatusOf,
-} from '@cluster/fleet-api/browser'
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+} from '@cluster/fleet-api'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 import { computeTargetUnits } from '@cluster/scheduler'
 import { hashOptions, triggeredUnitName, type UnitOption } from '@cluster/unit-file'
 import { isGlobalUnit, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'

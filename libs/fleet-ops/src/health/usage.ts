@@ -1,5 +1,5 @@
 /** What machines and units use, as rates and as Prometheus metrics. Pure. */
-import type { FleetUsage } from '@cluster/fleet-api/browser'
+import type { FleetUsage } from '@cluster/fleet-api'
 import type { Meter } from '@cluster/prelude'
 
 type WithCpu<Usage> = Usage & {

@@ -1,10 +1,5 @@
 /** Reads all output of the run that has failed an update, from the journal of its machine. */
-import {
-  type FleetUpdateFailure,
-  isFleetApiError,
-  type LogStreamQuery,
-  type MergedLogLine,
-} from '@cluster/fleet-api/browser'
+import { type FleetUpdateFailure, isFleetApiError, type LogStreamQuery, type MergedLogLine } from '@cluster/fleet-api'
 import type { OpsContext } from '../context.ts'
 
 /**

@@ -1,6 +1,6 @@
 /** Formats log lines as journalctl does. */
-import type { FleetLogLine, FleetMachine } from '@cluster/fleet-api/browser'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import type { FleetLogLine, FleetMachine } from '@cluster/fleet-api'
+import { escapeControlCharacters } from '@cluster/prelude'
 
 /** A log line with its unit's name. */
 export type UnitLogLine = FleetLogLine & { readonly unit: string }

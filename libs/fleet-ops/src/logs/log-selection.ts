@@ -1,5 +1,5 @@
 /** What a name and a priority mean to the merged log, for `fleetctl logs` and the console. Pure. */
-import type { LogStreamQuery } from '@cluster/fleet-api/browser'
+import type { LogStreamQuery } from '@cluster/fleet-api'
 import type { ParsedName } from '../units/resolve-names.ts'
 
 /** The names of syslog's priorities, by number. */

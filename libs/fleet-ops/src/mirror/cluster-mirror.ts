@@ -1,6 +1,6 @@
 /** The input of predictions and of the checks for "done". Requests fill it here; an event stream or a registry can too. */
 
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { type ClusterState, createPlanner, defaultPolicy, type Planner, type Policy } from '@cluster/scheduler'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { readSnapshot } from '../cluster/read-snapshot.ts'

@@ -1,9 +1,4 @@
-import {
-  type ApplicationInstance,
-  type ApplicationStatus,
-  type FleetEvent,
-  statusWithoutRun,
-} from '@cluster/fleet-api/browser'
+import { type ApplicationInstance, type ApplicationStatus, type FleetEvent, statusWithoutRun } from '@cluster/fleet-api'
 import { defaultPolicy } from '@cluster/scheduler'
 import { expect, it } from 'vitest'
 import { createEventMirror } from './event-mirror.ts'

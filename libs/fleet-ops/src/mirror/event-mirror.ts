@@ -6,8 +6,8 @@ import type {
   FleetKnownMachine,
   FleetUnit,
   FleetUnitState,
-} from '@cluster/fleet-api/browser'
-import { getOrCreate } from '@cluster/prelude/internal'
+} from '@cluster/fleet-api'
+import { getOrCreate } from '@cluster/prelude'
 import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import type { ClusterFacts } from '../health/facts.ts'
 import { compareNames } from '../text.ts'

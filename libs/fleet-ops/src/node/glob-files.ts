@@ -1,7 +1,7 @@
 /** Expands shell patterns with fast-glob. */
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import fastGlob from 'fast-glob'
 
 /** Like a shell, treat an unreadable directory as empty. */

@@ -1,7 +1,7 @@
 /** Reads local unit files. The calls are synchronous, because loading `fs/promises` takes longer than the reads. */
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import { getOrCreate, tryOrUndefined } from '@cluster/prelude/internal'
+import { getOrCreate, tryOrUndefined } from '@cluster/prelude'
 import { selectDropIns } from '@cluster/unit-file/internal'
 import type { UnitFileReader } from '../files/read-unit-files.ts'
 import type { FileReadResult, FoundDropIn } from '../files/unit-argument.ts'

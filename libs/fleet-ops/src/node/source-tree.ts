@@ -12,8 +12,7 @@ import {
   statSync,
 } from 'node:fs'
 import { basename, join, relative, resolve } from 'node:path'
-import { err, ok } from '@cluster/prelude'
-import { getOrCreate, tryOrUndefined } from '@cluster/prelude/internal'
+import { err, getOrCreate, ok, tryOrUndefined } from '@cluster/prelude'
 import { digestChunks, type FileContent, type FileStream, type SourceEntry } from '@cluster/rollout'
 import type { LocalDirectory } from '../files/read-unit-files.ts'
 import { classifyFileError } from './file-error.ts'

@@ -2,9 +2,9 @@
 import { chmod, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { ensureDirectoryAsync } from '@cluster/fs'
-import { errnoOf } from '@cluster/prelude/internal'
+import { errnoOf } from '@cluster/prelude'
 import type { SourceEntry, SourceTree } from '@cluster/rollout'
-import { attributesOf, streamOfContent, walkTree } from '@cluster/rollout/internal'
+import { attributesOf, streamOfContent, walkTree } from '@cluster/rollout'
 
 /** Creates `target` whole or not at all, and returns the paths at its top. @throws the errors of the file system */
 export async function writeTree(tree: SourceTree, target: string): Promise<readonly string[] | 'not-empty'> {

@@ -3,10 +3,9 @@
  * the present; this asks the same `fitsBudget` about the cluster as it would be at rest.
  */
 
-import type { UnitStatusKind } from '@cluster/fleet-api/browser'
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout'
-import { fitsBudget, instanceName } from '@cluster/rollout/internal'
+import type { UnitStatusKind } from '@cluster/fleet-api'
+import { getOrCreate, groupBy } from '@cluster/prelude'
+import { fitsBudget, groupOf, instanceName } from '@cluster/rollout'
 import type { Unit } from '@cluster/scheduler'
 import { indexCompanions, leavesByStep } from '@cluster/scheduler/internal'
 import { readFleetSettings } from '@cluster/unit-file'

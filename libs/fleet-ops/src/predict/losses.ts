@@ -1,6 +1,6 @@
 /** What the loss of machines would do to the store, the engine, the brake and spares. */
-import { canAcknowledge, failureTolerance } from '@cluster/fleet-api/browser'
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { canAcknowledge, failureTolerance } from '@cluster/fleet-api'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 import { applyRescheduleBrake, type EngineTask } from '@cluster/scheduler'
 import { findStoreMembers } from '../cluster/store-members.ts'
 import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'

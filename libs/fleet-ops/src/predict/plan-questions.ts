@@ -1,7 +1,6 @@
 /** Translates a stack of what-if questions into one scenario. All of them happen at once; a later one wins. */
-import type { FleetUnit } from '@cluster/fleet-api/browser'
-import { err, ok, type Result } from '@cluster/prelude'
-import { nearestWords } from '@cluster/prelude/internal'
+import type { FleetUnit } from '@cluster/fleet-api'
+import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { type ClusterChange, type Machine, withConstraints } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
 import { parseCapacity, readRequirements } from '@cluster/unit-file/internal'

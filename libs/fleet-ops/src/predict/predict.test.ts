@@ -1,4 +1,4 @@
-import type { FleetUnit } from '@cluster/fleet-api/browser'
+import type { FleetUnit } from '@cluster/fleet-api'
 import { defaultBrakePolicy } from '@cluster/scheduler'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { expect, it } from 'vitest'

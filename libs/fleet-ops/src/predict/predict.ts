@@ -1,6 +1,6 @@
 /** The one answer to "what would happen?": the moves, with the reasons of unplaced units, data, global units and loads. */
 
-import { toApiUnitExplanation } from '@cluster/fleet-api/internal'
+import { toApiUnitExplanation } from '@cluster/fleet-api'
 import { explain, type Machine, type Planner } from '@cluster/scheduler'
 import { matchesMetadata } from '@cluster/scheduler/internal'
 import { readAtMostOne } from '@cluster/unit-file/internal'

@@ -1,5 +1,5 @@
 /** The input and the result of a prediction. */
-import type { WhatIfResult } from '@cluster/fleet-api/browser'
+import type { WhatIfResult } from '@cluster/fleet-api'
 import type { ClusterChange } from '@cluster/scheduler'
 import type { PlacementReasonGroup } from '../explain/machine-reasons.ts'
 import type { UnitSource } from '../files/unit-source.ts'

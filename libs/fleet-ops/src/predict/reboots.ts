@@ -1,6 +1,6 @@
 /** Predicts reboots. Machines reboot in turn, so each is drained, and then lost, by itself. */
-import { canAcknowledge } from '@cluster/fleet-api/browser'
-import { storeObjection } from '@cluster/rollout/internal'
+import { canAcknowledge } from '@cluster/fleet-api'
+import { storeObjection } from '@cluster/rollout'
 import { findRunningJobs } from '../cluster/running-jobs.ts'
 import { findStoreMembers } from '../cluster/store-members.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'

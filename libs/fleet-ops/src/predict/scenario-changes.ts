@@ -1,6 +1,6 @@
 /** Building blocks of what-if scenarios. */
 
-import type { FleetUnit } from '@cluster/fleet-api/browser'
+import type { FleetUnit } from '@cluster/fleet-api'
 import type { Amounts, ClusterChange, Machine, Unit } from '@cluster/scheduler'
 import { architectureKey, differInLabels } from '@cluster/scheduler/internal'
 import { type FleetSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'

@@ -1,6 +1,6 @@
 /** Translates a what-if request, such as "drain this machine", into cluster changes that the scheduler can simulate. */
 
-import type { FleetUnit } from '@cluster/fleet-api/browser'
+import type { FleetUnit } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { ClusterChange, LossScenarioSelector, Machine } from '@cluster/scheduler'
 import { enumerateLossScenarios } from '@cluster/scheduler/internal'

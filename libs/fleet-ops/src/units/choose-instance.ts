@@ -1,5 +1,5 @@
 /** Chooses the unit in which `exec` and `run` start a command. */
-import { type FleetUnit, isHealthyStatus, isUnitRunning } from '@cluster/fleet-api/browser'
+import { type FleetUnit, isHealthyStatus, isUnitRunning } from '@cluster/fleet-api'
 import type { OpsContext } from '../context.ts'
 import { readUnitStatuses } from '../health/status.ts'
 import type { UnitHealth } from '../health/unit-health.ts'

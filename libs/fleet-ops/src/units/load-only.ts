@@ -1,6 +1,6 @@
 /** Keeps `start` and `restart` from running a job that the operator has not named by itself. */
-import type { ApplicationStatus, FleetUnit } from '@cluster/fleet-api/browser'
-import { isPlainOneshot } from '@cluster/fleet-api/internal'
+import type { ApplicationStatus, FleetUnit } from '@cluster/fleet-api'
+import { isPlainOneshot } from '@cluster/fleet-api'
 import { groupOf } from '@cluster/rollout'
 import { triggeredUnitName } from '@cluster/unit-file'
 import type { OpsContext } from '../context.ts'

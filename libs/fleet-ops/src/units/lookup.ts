@@ -1,8 +1,7 @@
 /** Looks up stored units by name, with as few requests as possible. */
 
-import type { FleetClient, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
-import { isClusterError } from '@cluster/prelude'
-import { nearestWords } from '@cluster/prelude/internal'
+import type { FleetClient, FleetUnit, FleetUnitState } from '@cluster/fleet-api'
+import { isClusterError, nearestWords } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'

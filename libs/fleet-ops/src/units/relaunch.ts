@@ -1,5 +1,5 @@
 /** Starts or restarts a unit whose target state is already `launched`, with a one-time command (an order). */
-import type { OneTimeUnitCommand } from '@cluster/fleet-api/browser'
+import type { OneTimeUnitCommand } from '@cluster/fleet-api'
 import { conflictReason, type OpsContext } from '../context.ts'
 import type { StartEvent } from '../events.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'

@@ -6,7 +6,7 @@ import {
   hasAgentAcceptedOrder,
   isUnitRunning,
   type UnitFailureReason,
-} from '@cluster/fleet-api/browser'
+} from '@cluster/fleet-api'
 import type { UnitOption } from '@cluster/unit-file'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { conflictReason, type OpsContext } from '../context.ts'

@@ -1,5 +1,5 @@
 /** The errors that all commands share: for an unknown name, and for a name of a kind that the command cannot take. */
-import { nearestWords } from '@cluster/prelude/internal'
+import { nearestWords } from '@cluster/prelude'
 import { emptyOnError, type OpsContext } from '../context.ts'
 import { FleetOpsError } from '../errors.ts'
 import { baseName, templateNameOfInstance } from '../files/unit-argument.ts'

@@ -2,8 +2,8 @@
  * Decides what a name means: a unit (`web@1`), a template (`web@`), a pattern (`web-*`) or an application (`shop/`).
  * fleetctl and `FleetOps` resolve all their arguments here. See docs/decisions/040-one-resolver-of-names.md.
  */
-import type { ApplicationStatus, FleetUnit } from '@cluster/fleet-api/browser'
-import { assert } from '@cluster/prelude/internal'
+import type { ApplicationStatus, FleetUnit } from '@cluster/fleet-api'
+import { assert } from '@cluster/prelude'
 import { matchGlob, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'
 import { composeFileOf, isComposePath } from '../files/compose-file.ts'

@@ -2,8 +2,8 @@
  * Restarts units group by group, until the first failure. The leader restarts several instances of a group, or a global
  * unit, in steps. A single unit gets an order.
  */
-import type { FleetUnit } from '@cluster/fleet-api/browser'
-import { groupBy } from '@cluster/prelude/internal'
+import type { FleetUnit } from '@cluster/fleet-api'
+import { groupBy } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { conflictReason, type OpsContext } from '../context.ts'

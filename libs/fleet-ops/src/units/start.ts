@@ -1,5 +1,5 @@
 /** The second step of load and start, after `submitUnits`. Source: docs/rules/fleet.md §10.3. */
-import { type FleetUnitState, isUnitRunning } from '@cluster/fleet-api/browser'
+import { type FleetUnitState, isUnitRunning } from '@cluster/fleet-api'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents, StartEvent } from '../events.ts'
 import { hasText } from '../wait/start-outcome.ts'

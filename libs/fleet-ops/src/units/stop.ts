@@ -2,7 +2,7 @@
  * Stop and unload. Both consider the target state and the actual state of a unit, and both continue with the other
  * units if one request fails (docs/rules/fleet.md §10.3, trap 23).
  */
-import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api'
 import { triggeredUnitName } from '@cluster/unit-file'
 import { match } from 'ts-pattern'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'

@@ -3,7 +3,7 @@
  * or keep. Source: docs/rules/fleet.md §10.2.
  */
 
-import type { FleetUnit } from '@cluster/fleet-api/browser'
+import type { FleetUnit } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import { findMachineOfCycles, indexCompanions, isTargetState } from '@cluster/scheduler/internal'

@@ -1,7 +1,7 @@
 /** Submits units from names and files: the first step of submit, load and start. Source: docs/rules/fleet.md §10.2. */
 
-import type { FleetUnit, FleetUnitState, PutUnitResult } from '@cluster/fleet-api/browser'
-import { groupBy } from '@cluster/prelude/internal'
+import type { FleetUnit, FleetUnitState, PutUnitResult } from '@cluster/fleet-api'
+import { groupBy } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import type { TargetState } from '@cluster/scheduler'
 import { readPlacementSettings } from '@cluster/scheduler/internal'

@@ -1,8 +1,7 @@
 /** Polls units until each has a result. The first pauses are short, because most changes finish within milliseconds. */
 
-import type { PlacementExplanation } from '@cluster/fleet-api/browser'
-import { backoffMs } from '@cluster/prelude'
-import { groupBy } from '@cluster/prelude/internal'
+import type { PlacementExplanation } from '@cluster/fleet-api'
+import { backoffMs, groupBy } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { findUnitStates, findUnits, singleRequestsMax } from '../units/lookup.ts'
 import { poll } from './poll.ts'

@@ -1,7 +1,7 @@
 /** The polling loop that all waits share. It backs off, times out, and retries while fleetd restarts. */
 
-import { isTransientError } from '@cluster/fleet-api/browser'
-import { systemClock } from '@cluster/prelude/system'
+import { isTransientError } from '@cluster/fleet-api'
+import { systemClock } from '@cluster/prelude'
 import { isAborted, type OpsContext } from '../context.ts'
 
 export type PollOptions<Event> = {

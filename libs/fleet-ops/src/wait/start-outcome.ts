@@ -5,7 +5,7 @@ import {
   isUnitRunning,
   type UnitFailureReason,
   unitStatusOf,
-} from '@cluster/fleet-api/browser'
+} from '@cluster/fleet-api'
 import { isMachineLacking } from '@cluster/unit-file/internal'
 import { isActiveOrChanging, isUnitStateUnchanged, staleStateGraceMs } from './unit-status.ts'
 

@@ -1,5 +1,5 @@
 /** The outcome of a stop or unload, from the published states. Source: docs/rules/fleet.md §10.3, trap 23. Pure. */
-import { type FleetUnitState, hasAgentAcceptedOrder, type UnitFailureReason } from '@cluster/fleet-api/browser'
+import { type FleetUnitState, hasAgentAcceptedOrder, type UnitFailureReason } from '@cluster/fleet-api'
 import {
   hasReachedState,
   isActiveOrChanging,

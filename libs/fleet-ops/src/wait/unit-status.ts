@@ -5,7 +5,7 @@ import {
   isUnitRunning,
   type UnitFailureReason,
   unitStatusOf,
-} from '@cluster/fleet-api/browser'
+} from '@cluster/fleet-api'
 
 /** What the cluster knows about a unit: its stored record, and the states that machines report. */
 export type UnitWithStates = {

@@ -1,5 +1,5 @@
 /** Waits until no machine has a destroyed unit any more (docs/rules/fleet.md trap 24). */
-import type { FleetUnitState } from '@cluster/fleet-api/browser'
+import type { FleetUnitState } from '@cluster/fleet-api'
 import type { OpsContext } from '../context.ts'
 import { pollUnits, type WaitProgressEvent } from './poll-units.ts'
 import { checkStopOutcome } from './stop-outcome.ts'

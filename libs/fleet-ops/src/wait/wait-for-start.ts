@@ -1,6 +1,6 @@
 /** Waits for the result of a start or load: on the unit's machine, or on every machine that a global unit fits. */
 
-import type { FleetUnitState, PlacementExplanation } from '@cluster/fleet-api/browser'
+import type { FleetUnitState, PlacementExplanation } from '@cluster/fleet-api'
 import type { UnitOption } from '@cluster/unit-file'
 import { readSnapshot } from '../cluster/read-snapshot.ts'
 import type { OpsContext } from '../context.ts'

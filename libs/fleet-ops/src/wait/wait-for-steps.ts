@@ -1,5 +1,5 @@
 /** Follows the leader while it restarts units, or gives them new texts, one instance at a time. Writes nothing. */
-import type { FleetUnitState } from '@cluster/fleet-api/browser'
+import type { FleetUnitState } from '@cluster/fleet-api'
 import { groupOf } from '@cluster/rollout'
 import { hashOptions, readFleetSettings } from '@cluster/unit-file'
 import type { OpsContext } from '../context.ts'

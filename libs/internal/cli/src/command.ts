@@ -2,7 +2,7 @@
  * The declaration of a program, from which parsing, help, completion and manual pages follow. The program lists each
  * command's name and summary. Everything else is declared in the command's own file, which is loaded on demand.
  */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { booleanFlag } from './flag-types.ts'
 import { type Flags, type FlagValues, mapFlagsToRecord, type ParsedFlags } from './flags.ts'
 import type { FlagDialect, PassThroughArgsPolicy } from './parse-flags.ts'

@@ -1,7 +1,6 @@
 /** Exit codes, and printing the error that ends a command. */
 
-import { describeError } from '@cluster/prelude'
-import { errnoOf } from '@cluster/prelude/internal'
+import { describeError, errnoOf } from '@cluster/prelude'
 import type { Io } from './io.ts'
 
 /** Exit codes of our own programs. A program that imitates another one uses that program's codes. */

@@ -1,6 +1,6 @@
 /** The typed model of flags, shared by commands and daemons: declarations, names, parsed values and their sources. */
 import type { Result } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 
 /** One flag with values of type `T`. Create it with `stringFlag`, `booleanFlag` and the like, or with `defineFlag`. */
 export type Flag<T = unknown> = {

@@ -1,6 +1,6 @@
 /** Finds the command that the arguments name, loads it, and parses the flags. */
 
-import { nearestWords } from '@cluster/prelude/internal'
+import { nearestWords } from '@cluster/prelude'
 import {
   aliasesBelow,
   builtInFlags,

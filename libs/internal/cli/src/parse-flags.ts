@@ -1,7 +1,6 @@
 /** Parses arguments against a set of flags, in two steps: collect the texts, then convert them to typed values. Pure. */
 import { parseGoBoolean } from '@cluster/go-text'
-import { err, ok, type Result } from '@cluster/prelude'
-import { nearestWords } from '@cluster/prelude/internal'
+import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import {
   accumulateFlag,
   type FlagSetting,

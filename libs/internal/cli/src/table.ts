@@ -3,7 +3,7 @@
  * character (docs/rules/fleet.md §10.3): scripts split fleet's tables at TABs and depend on their number.
  */
 
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { escapeControlCharacters } from '@cluster/prelude'
 
 const tabWidth = 8
 const padding = 1

@@ -1,5 +1,5 @@
 /** Prevents escape-sequence injection: all output to a terminal passes through this filter. */
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { escapeControlCharacters } from '@cluster/prelude'
 
 /** Moves the cursor to the start of the line and erases the line. */
 export const eraseLine = '\r\u001b[K'

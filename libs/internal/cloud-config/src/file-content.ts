@@ -1,7 +1,7 @@
 /** Decodes the `content` of `write_files` entries. docs/rules/cloud-config.md §7. */
 
 import { goQuote } from '@cluster/go-text'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import { encodeText } from '@cluster/unit-file'
 import { decodeBytes } from '@cluster/unit-file/internal'
 import { decodeBase64 } from './base64.ts'

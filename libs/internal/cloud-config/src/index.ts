@@ -5,7 +5,8 @@
  * machine. A document with an error has no steps, so that nothing is half-applied.
  * @packageDocumentation
  */
-export type { AddressPlaceholder, MachineAddresses } from './addresses.ts'
+
+export { type AddressPlaceholder, addressEnvVariable, addressPlaceholders, type MachineAddresses } from './addresses.ts'
 export type { CloudConfig, UnitCommand } from './fields.ts'
 export type { CloudConfigFinding, FindingKind } from './finding.ts'
 export { type ImplicitSteps, type ImplicitStepsInput, withImplicitSteps } from './implicit-steps.ts'

@@ -4,7 +4,7 @@
  */
 
 import { goQuote } from '@cluster/go-text'
-import { nearestWord } from '@cluster/prelude/internal'
+import { nearestWord } from '@cluster/prelude'
 import { type CloudConfig, cloudConfigSchema, type FieldSchema, type SectionSchema } from './fields.ts'
 import type { FindingReporter } from './finding.ts'
 import { isYamlNull, type YamlEntry, type YamlMap, type YamlNode, type YamlScalar } from './yaml-tree.ts'

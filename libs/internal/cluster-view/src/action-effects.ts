@@ -1,5 +1,6 @@
 /** The progress of actions, in words. `@cluster/fleet-ops` decides when each is done, as it does for fleetctl. */
-import type { ApplicationStatus, FleetUnitState } from '@cluster/fleet-api/browser'
+
+import type { ApplicationStatus, FleetUnitState } from '@cluster/fleet-api'
 import {
   type ApplicationGoal,
   type ClusterMirror,
@@ -25,7 +26,7 @@ import {
   shellQuoted,
   stepWaitsOf,
 } from '@cluster/fleet-ops/internal'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { hashOptions } from '@cluster/unit-file'
 import type { Action } from './actions.ts'
 import type { Cluster } from './cluster.ts'

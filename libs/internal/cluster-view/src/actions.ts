@@ -1,6 +1,6 @@
 /** The changes that a user interface can ask for. Each is also a `fleetctl` command. */
 import { type FleetAccess, fleetAccessRules } from '@cluster/auth'
-import type { FleetRebalancePlan } from '@cluster/fleet-api/browser'
+import type { FleetRebalancePlan } from '@cluster/fleet-api'
 import { parseFleetName } from '@cluster/unit-file/internal'
 
 /** `machines` and `machine` hold full IDs. */

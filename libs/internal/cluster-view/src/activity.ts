@@ -1,7 +1,7 @@
 /** The actions of a session, from the request to its effect. Nothing counts as done before the cluster shows it. */
+
 import type { OpsContext } from '@cluster/fleet-ops/internal'
-import { type Clock, describeError } from '@cluster/prelude'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { type Clock, describeError, escapeControlCharacters } from '@cluster/prelude'
 import type { EffectCheck, Progress } from './action-effects.ts'
 import type { Action, ActionResult } from './actions.ts'
 import type { Cluster } from './cluster.ts'

@@ -1,5 +1,6 @@
 /** The read model of a cluster at one revision. Everything derived is computed at its first use, and once. */
-import type { FleetUnit } from '@cluster/fleet-api/browser'
+
+import type { FleetUnit } from '@cluster/fleet-api'
 import {
   assessCluster,
   type ClusterData,
@@ -17,7 +18,7 @@ import {
   toFleetSnapshot,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 import { type ShownUnit, toShownUnit, worstHealth } from './status.ts'
 
 export type Cluster = ClusterData & {

@@ -1,4 +1,4 @@
-import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
+import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api'
 import { createTestCluster, type TestClusterOptions } from '@cluster/testing/internal'
 import { expect, it } from 'vitest'
 import { createFollower } from './follow.ts'

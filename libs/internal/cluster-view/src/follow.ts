@@ -5,10 +5,9 @@ import {
   isFleetApiError,
   isTransientError,
   type WatchCursor,
-} from '@cluster/fleet-api/browser'
+} from '@cluster/fleet-api'
 import { createEventMirror } from '@cluster/fleet-ops/internal'
-import { type Clock, describeError } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { type Clock, createTrigger, describeError } from '@cluster/prelude'
 import type { Connection } from './connection.ts'
 import { isStoreAway } from './read-error.ts'
 

@@ -1,5 +1,5 @@
 /** A long list, of which a screen asks only for the rows in sight. */
-import type { FleetClient } from '@cluster/fleet-api/browser'
+import type { FleetClient } from '@cluster/fleet-api'
 import type { Cluster } from './cluster.ts'
 import type { View } from './view.ts'
 

@@ -1,5 +1,5 @@
 /** Tells when a followed log brings more than a page can show, or more than its connection can carry. Pure. */
-import type { MergedLogLine } from '@cluster/fleet-api/browser'
+import type { MergedLogLine } from '@cluster/fleet-api'
 
 /** For one second. `length` is in characters. Above `busyLines`, a delay of `delayMs` counts too. */
 const limits = { lines: 5000, length: 2_000_000, busyLines: 200, delayMs: 5000 } as const

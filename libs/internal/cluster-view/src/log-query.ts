@@ -1,5 +1,6 @@
 /** Turns what a reader has chosen into a stream of log lines, by the rules of `fleetctl logs`. */
-import type { FleetUpdateFailure, LogStreamEvent, LogStreamQuery } from '@cluster/fleet-api/browser'
+
+import type { FleetUpdateFailure, LogStreamEvent, LogStreamQuery } from '@cluster/fleet-api'
 import {
   hasSeveralUnits,
   logPriorities,

@@ -1,6 +1,6 @@
 /** A line of a log as a screen shows it: spans of text with a colour from a fixed palette. Pure. */
-import type { MergedLogLine } from '@cluster/fleet-api/browser'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import type { MergedLogLine } from '@cluster/fleet-api'
+import { escapeControlCharacters } from '@cluster/prelude'
 import Anser from 'anser'
 import { shortUnitName } from './text.ts'
 

@@ -1,4 +1,4 @@
-import { FleetApiError } from '@cluster/fleet-api/browser'
+import { FleetApiError } from '@cluster/fleet-api'
 import { expect, it } from 'vitest'
 import { describeReadError } from './read-error.ts'
 

@@ -1,5 +1,5 @@
 /** Why a view could not read its data, for a person who did not make the request. */
-import { isFleetApiError } from '@cluster/fleet-api/browser'
+import { isFleetApiError } from '@cluster/fleet-api'
 import { describeError } from '@cluster/prelude'
 import type { Cluster } from './cluster.ts'
 import { toSentences } from './text.ts'

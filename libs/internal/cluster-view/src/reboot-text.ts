@@ -1,5 +1,6 @@
 /** The states of a reboot in words. */
-import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
+
+import type { FleetKnownMachine } from '@cluster/fleet-api'
 import { formatAge } from '@cluster/fleet-ops/internal'
 import type { Cluster } from './cluster.ts'
 import { sentence } from './text.ts'

@@ -1,5 +1,5 @@
 /** How far the instances of an application have come in an update. */
-import type { ApplicationInstance, ApplicationStatus } from '@cluster/fleet-api/browser'
+import type { ApplicationInstance, ApplicationStatus } from '@cluster/fleet-api'
 import { unitStatuses } from './status.ts'
 
 /** By the attention that they need. `pending`: ready, with another revision than the wanted one. */

@@ -1,5 +1,5 @@
 /** Sends actions to fleetd, with the same operations of `@cluster/fleet-ops` and the same requests as `fleetctl`. */
-import { type FleetClient, type FleetUnit, isFleetApiError, isTransientError } from '@cluster/fleet-api/browser'
+import { type FleetClient, type FleetUnit, isFleetApiError, isTransientError } from '@cluster/fleet-api'
 import {
   activateUnits,
   adviseOnRefusedMove,

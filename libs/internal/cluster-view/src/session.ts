@@ -1,8 +1,14 @@
 /** One connection to fleetd, with a replica of the cluster and any number of subscriptions to views. */
-import type { FleetClient } from '@cluster/fleet-api/browser'
-import { type Clock, createHandle, type Handle, type Trigger } from '@cluster/prelude'
-import { createTrigger, escapeControlCharacters } from '@cluster/prelude/internal'
-import { systemClock } from '@cluster/prelude/system'
+import type { FleetClient } from '@cluster/fleet-api'
+import {
+  type Clock,
+  createHandle,
+  createTrigger,
+  escapeControlCharacters,
+  type Handle,
+  systemClock,
+  type Trigger,
+} from '@cluster/prelude'
 import type { Action, ActionResult } from './actions.ts'
 import { createActivity } from './activity.ts'
 import { type Cluster, createClusterReader, tickMs } from './cluster.ts'

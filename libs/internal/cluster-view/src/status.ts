@@ -1,5 +1,6 @@
 /** The one word for the state of a unit or a machine, from the same classification as `fleetctl status`. */
-import { type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
+
+import { type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api'
 import { deriveUnitFailureReason, type MachineDetails, type UnitHealth } from '@cluster/fleet-ops/internal'
 
 /** How much attention a state needs. Each tone has its own shape, and `ok` and `idle` have no colour. */

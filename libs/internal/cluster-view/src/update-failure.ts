@@ -1,5 +1,5 @@
 /** Why a revision or its rollback has failed, as a screen shows it. */
-import type { FleetUpdateFailure } from '@cluster/fleet-api/browser'
+import type { FleetUpdateFailure } from '@cluster/fleet-api'
 import type { Cluster } from './cluster.ts'
 import { capitalize, shortUnitName } from './text.ts'
 

@@ -1,4 +1,4 @@
-import type { FleetUsage } from '@cluster/fleet-api/browser'
+import type { FleetUsage } from '@cluster/fleet-api'
 import { expect, it } from 'vitest'
 import { createUsageHistory } from './usage-history.ts'
 

@@ -1,5 +1,6 @@
 /** The readings of usage that a session has made in the last minutes. The cluster keeps no history. Pure. */
-import type { FleetUsage } from '@cluster/fleet-api/browser'
+
+import type { FleetUsage } from '@cluster/fleet-api'
 import { type UsageRates, withCpuRates } from '@cluster/fleet-ops/internal'
 import type { Metric, Sample } from './usage-chart.ts'
 

@@ -1,5 +1,5 @@
 /** A view answers one question of a screen, again whenever its answer may have changed. */
-import type { FleetClient } from '@cluster/fleet-api/browser'
+import type { FleetClient } from '@cluster/fleet-api'
 import type { Clock } from '@cluster/prelude'
 import type { Activity } from './activity.ts'
 import type { Cluster } from './cluster.ts'

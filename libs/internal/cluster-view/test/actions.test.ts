@@ -1,5 +1,5 @@
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
-import { valueOr } from '@cluster/prelude/internal'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api'
+import { valueOr } from '@cluster/prelude'
 import type { TestClusterOptions } from '@cluster/testing/internal'
 import { hashOptions } from '@cluster/unit-file'
 import { readOptions } from '@cluster/unit-file/internal'

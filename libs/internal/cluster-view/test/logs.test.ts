@@ -1,4 +1,4 @@
-import type { FleetClient } from '@cluster/fleet-api/browser'
+import type { FleetClient } from '@cluster/fleet-api'
 import { createStreamCluster } from '@cluster/testing/support/stream-cluster'
 import { expect, it } from 'vitest'
 import { appendToLog, type LogBuffer } from '../src/log-buffer.ts'

@@ -1,4 +1,4 @@
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api'
 import { createTestCluster } from '@cluster/testing/internal'
 import { expect, it } from 'vitest'
 import { openSession } from '../src/session.ts'

@@ -1,4 +1,4 @@
-import type { FleetClient } from '@cluster/fleet-api/browser'
+import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetOps, parseQuestions } from '@cluster/fleet-ops/internal'
 import { afterAll, assert, beforeAll, describe, expect, it } from 'vitest'
 import { openSession } from '../src/session.ts'

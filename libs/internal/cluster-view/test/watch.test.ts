@@ -1,5 +1,6 @@
 /** The watch with details from end to end: what fleetd sends, and what a replica makes of it. */
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api'
 import { readClusterFacts } from '@cluster/fleet-ops/internal'
 import { createTestCluster, type TestCluster } from '@cluster/testing/internal'
 import { assert, expect, it } from 'vitest'

@@ -1,4 +1,4 @@
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { openTestSession } from './support.ts'
 

@@ -1,7 +1,6 @@
 /** The project's directory, and the paths that a Compose file names in it. */
 
-import { ok, type Result } from '@cluster/prelude'
-import { listDirectories } from '@cluster/prelude/internal'
+import { listDirectories, ok, type Result } from '@cluster/prelude'
 
 /** Why an entry cannot be used, and what to do. */
 type Refusal = { readonly why: string; readonly remedy: string }

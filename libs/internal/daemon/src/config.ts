@@ -15,7 +15,7 @@ import {
   scanArguments,
   withFlagDefaults,
 } from '@cluster/cli'
-import { errnoOf, nearestWord } from '@cluster/prelude/internal'
+import { errnoOf, nearestWord } from '@cluster/prelude'
 import { type ConfigDeclaration, type ConfigInput, configKeyToFlag, snakeCase } from './config-declaration.ts'
 import { type ConfigProblem, parseConfigFile } from './config-file.ts'
 import { renderHelp } from './config-help.ts'

@@ -18,7 +18,7 @@ import {
   withFlagDefaults,
 } from '@cluster/cli'
 import { parseGoBoolean } from '@cluster/go-text'
-import { nearestWord } from '@cluster/prelude/internal'
+import { nearestWord } from '@cluster/prelude'
 import type { ConfigInput } from './config-declaration.ts'
 import { redactUrlCredentials } from './printable.ts'
 

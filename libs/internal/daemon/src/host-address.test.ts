@@ -1,4 +1,4 @@
-import { canonicalIpAddress } from '@cluster/prelude/internal'
+import { canonicalIpAddress } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { chooseHostAddress, findHostAddress, type HostAddressOptions } from './host-address.ts'
 import { hasHostAddress, parseDefaultRoutes, parseTransientAddresses } from './host-network.ts'

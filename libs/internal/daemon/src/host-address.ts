@@ -1,7 +1,6 @@
 /** Chooses which of its addresses a machine uses in a cluster. It goes into certificates, so a mistake is costly. */
 import { lookup } from 'node:dns/promises'
-import { err, ok, type Result } from '@cluster/prelude'
-import { canonicalIpAddress, ipAddressScope } from '@cluster/prelude/internal'
+import { canonicalIpAddress, err, ipAddressScope, ok, type Result } from '@cluster/prelude'
 import {
   type DefaultRoute,
   familyOf,

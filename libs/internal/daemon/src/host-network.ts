@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { BlockList } from 'node:net'
 import { endianness, networkInterfaces } from 'node:os'
-import { canonicalIpAddress, ipAddressScope } from '@cluster/prelude/internal'
+import { canonicalIpAddress, ipAddressScope } from '@cluster/prelude'
 
 export type InterfaceAddress = {
   readonly device: string

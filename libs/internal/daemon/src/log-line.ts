@@ -1,6 +1,6 @@
 /** Building blocks shared by all text log formats: a one-line message, and fields as `key=value`. */
 import type { LogFields } from '@cluster/prelude'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { escapeControlCharacters } from '@cluster/prelude'
 import { roundForLog } from './printable.ts'
 
 /** Renders each field as ` key=value`. Simple words stay bare; other values become JSON, to keep lines parsable. */

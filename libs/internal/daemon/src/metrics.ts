@@ -2,7 +2,7 @@
 /** Implements the Meter port with prom-client, which is loaded only by programs that collect metrics. */
 
 import type { Counter, Gauge, Histogram, Meter } from '@cluster/prelude'
-import { assert, getOrCreate } from '@cluster/prelude/internal'
+import { assert, getOrCreate } from '@cluster/prelude'
 
 /** A registry of metrics, which can render them for a Prometheus scrape. */
 export type Metrics = {

@@ -1,5 +1,4 @@
-import { ClusterError, silentLogger } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert, ClusterError, silentLogger } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { describe, expect, it } from 'vitest'
 import { DaemonError } from './errors.ts'

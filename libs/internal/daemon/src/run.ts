@@ -2,9 +2,16 @@
  * A daemon's lifecycle: signals become an AbortSignal, resources are closed in reverse order, and the shutdown has a
  * deadline. No other code handles signals or exit codes.
  */
-import { type Clock, describeError, InvariantError, isClusterError, type Logger } from '@cluster/prelude'
-import { createSerialQueue } from '@cluster/prelude/internal'
-import { releaseMemoryWhenIdle, systemClock } from '@cluster/prelude/system'
+import {
+  type Clock,
+  createSerialQueue,
+  describeError,
+  InvariantError,
+  isClusterError,
+  type Logger,
+  releaseMemoryWhenIdle,
+  systemClock,
+} from '@cluster/prelude'
 import { DaemonError } from './errors.ts'
 import { redactUrlCredentials } from './printable.ts'
 import { nodeProcessControl, type ProcessControl } from './process-host.ts'

@@ -1,6 +1,6 @@
 import { durationFlag } from '@cluster/cli'
 import { createLogger, quotedListFlag, readConfig, runDaemon } from '@cluster/daemon'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 
 const declaration = {
   name: 'beatd',

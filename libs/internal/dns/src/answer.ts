@@ -1,7 +1,7 @@
 /** Answers questions about the cluster's domain from a zone. docs/names.md has the table of names. */
 import { isIPv4 } from 'node:net'
 import type { Random } from '@cluster/prelude'
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 import dnsPacket, { type Answer } from 'dns-packet'
 import { nameServerName } from './host.ts'
 import {

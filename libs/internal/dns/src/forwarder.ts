@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import type { Clock, Logger } from '@cluster/prelude'
-import { assert, getOrCreate } from '@cluster/prelude/internal'
+import { assert, getOrCreate } from '@cluster/prelude'
 import dnsPacket from 'dns-packet'
 import type { Exchange } from './exchange.ts'
 import type { Endpoint, UpstreamStatus } from './host.ts'

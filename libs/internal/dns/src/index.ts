@@ -3,8 +3,22 @@
  * other names.
  * @packageDocumentation
  */
-export type { Endpoint } from './host.ts'
+
+export {
+  chooseUpstreams,
+  type Endpoint,
+  isResolvedStub,
+  type NameServerStatus,
+  nameServerName,
+  parseNameServers,
+  resolvConfPath,
+  resolvedUplinkConfPath,
+  statusName,
+  type UpstreamStatus,
+  upstreamConfPath,
+  upstreamsCacheMs,
+} from './host.ts'
 export { followLocalClients, followUpstreams } from './machine.ts'
 export { type InheritedSockets, type NameServer, type NameServerOptions, openNameServer } from './server.ts'
-export type { Zone, ZoneInstance } from './zone.ts'
+export { clusterDomain, nameServerAddress, type Zone, type ZoneInstance, zoneFilePath } from './zone.ts'
 export { followZoneFile, parseZoneFile, type ZoneState } from './zone-file.ts'

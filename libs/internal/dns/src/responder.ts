@@ -1,6 +1,5 @@
 /** Decides what happens to a packet: it is answered from the zone, forwarded, refused or ignored. */
-import { type Clock, type Logger, type Meter, type Random, silentMeter } from '@cluster/prelude'
-import { createLogLimiter } from '@cluster/prelude/internal'
+import { type Clock, createLogLimiter, type Logger, type Meter, type Random, silentMeter } from '@cluster/prelude'
 import { answerQuery, isClusterQuery } from './answer.ts'
 import type { Forwarder } from './forwarder.ts'
 import { type NameServerStatus, statusName } from './host.ts'

@@ -11,8 +11,9 @@ import {
   type Meter,
   type Random,
   silentLogger,
+  systemClock,
+  systemRandom,
 } from '@cluster/prelude'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { exchange } from './exchange.ts'
 import { createForwarder } from './forwarder.ts'
 import { frame, readFrames } from './framing.ts'

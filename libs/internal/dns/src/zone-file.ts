@@ -2,8 +2,7 @@
 
 import { readFileSync, statSync } from 'node:fs'
 import { isIP } from 'node:net'
-import { type Clock, err, type Logger, ok, type Result } from '@cluster/prelude'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { type Clock, err, type Logger, ok, type Result, tryOrUndefined } from '@cluster/prelude'
 import { cachedFor } from './cached.ts'
 import type { Zone, ZoneInstance } from './zone.ts'
 

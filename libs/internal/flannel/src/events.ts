@@ -1,9 +1,10 @@
 /** Log lines and metrics of the service: one function per event. */
 
 import { createStoreOutageLog } from '@cluster/kv/internal'
-import type { UdpTunnelCounters } from '@cluster/linux-net/state'
+import type { UdpTunnelCounters } from '@cluster/net-state'
 import {
   type Clock,
+  createLogLimiter,
   describeError,
   isClusterError,
   type Labels,
@@ -11,7 +12,6 @@ import {
   type Logger,
   type Meter,
 } from '@cluster/prelude'
-import { createLogLimiter } from '@cluster/prelude/internal'
 import type { ExternalInterface } from './external.ts'
 
 /** Replacements for the text of some log lines, for a program that must keep the original flanneld's wording. */

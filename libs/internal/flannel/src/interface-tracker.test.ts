@@ -1,4 +1,4 @@
-import { emptyNetworkState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/net-state'
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import type { ExternalInterface } from './external.ts'

@@ -1,7 +1,7 @@
 /** Tracks the external interface while the service runs, and finds it again when its MTU or address changes. */
 
-import type { NetworkState } from '@cluster/linux-net/state'
-import { createTrigger } from '@cluster/prelude/internal'
+import type { NetworkState } from '@cluster/net-state'
+import { createTrigger } from '@cluster/prelude'
 import { validateExternalInterface } from './await-start.ts'
 import type { FlannelEvents } from './events.ts'
 import type { ExternalInterface } from './external.ts'

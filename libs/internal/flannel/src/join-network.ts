@@ -3,7 +3,7 @@
  * overlapping routes, and create the device whose MAC address goes into the lease.
  */
 
-import { adoptedRoutes, routeProtocol } from '@cluster/linux-net/internal'
+import { adoptedRoutes, routeProtocol } from '@cluster/net-state'
 import { formatNet4, type Subnet } from '@cluster/subnet'
 import { awaitExternalInterface, awaitNetworkConfig } from './await-start.ts'
 import { createBackend } from './backends/create-backend.ts'

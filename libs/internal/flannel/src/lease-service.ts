@@ -3,9 +3,8 @@
  * interface. They end on abort or when the lease is lost.
  */
 
-import type { OwnershipRules } from '@cluster/linux-net/state'
-import { createHandle } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import type { OwnershipRules } from '@cluster/net-state'
+import { createHandle, createTrigger } from '@cluster/prelude'
 import { openUdpTunnelSupervisor } from './backends/udp-tunnel-supervisor.ts'
 import { FlannelError, throwIfProblem } from './errors.ts'
 import type { ExternalInterface } from './external.ts'

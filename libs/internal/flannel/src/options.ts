@@ -1,9 +1,17 @@
 /** The options of the service. */
 
 import type { Key, Kv } from '@cluster/kv'
-import type { Kernel, OpenUdpTunnel } from '@cluster/linux-net/state'
-import { type Clock, type Logger, type Meter, type Random, silentLogger, silentMeter } from '@cluster/prelude'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
+import type { Kernel, OpenUdpTunnel } from '@cluster/net-state'
+import {
+  type Clock,
+  type Logger,
+  type Meter,
+  type Random,
+  silentLogger,
+  silentMeter,
+  systemClock,
+  systemRandom,
+} from '@cluster/prelude'
 import type { LogMessageOverrides } from './events.ts'
 import type { ExternalInterfaceFinder } from './external.ts'
 import { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'

@@ -1,7 +1,7 @@
 /** Reads the previous run's subnet and network from the subnet file. */
 
-import { routeProtocol } from '@cluster/linux-net/internal'
-import type { NetworkState } from '@cluster/linux-net/state'
+import type { NetworkState } from '@cluster/net-state'
+import { routeProtocol } from '@cluster/net-state'
 import { formatNet4, type Net4, parseNet4, type Subnet } from '@cluster/subnet'
 import { parseEnvFile, parsePreviousSubnet } from '@cluster/subnet/internal'
 import { FlannelError } from './errors.ts'

@@ -1,5 +1,5 @@
 /** States that nobody makes on purpose: keys spelled in another way, links below the overlay, refusals by the thousand. */
-import type { NetworkCommand } from '@cluster/linux-net/state'
+import type { NetworkCommand } from '@cluster/net-state'
 import { ClusterError } from '@cluster/prelude'
 import { createModelKernel } from '@cluster/testing/model-kernel'
 import { describe, expect, it } from 'vitest'

@@ -1,5 +1,5 @@
 /** docs/rules/flannel.md §12: scenarios 13, 14 and 15; what others do to the kernel, and what the kernel refuses. */
-import type { NetworkCommand } from '@cluster/linux-net/state'
+import type { NetworkCommand } from '@cluster/net-state'
 import { createModelKernel } from '@cluster/testing/model-kernel'
 import { describe, expect, it } from 'vitest'
 import {

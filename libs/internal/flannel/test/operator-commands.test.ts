@@ -1,5 +1,5 @@
 /** What people ask: status, plan, check, with a daemon and without; and how a machine leaves. */
-import type { NetworkCommand } from '@cluster/linux-net/state'
+import type { NetworkCommand } from '@cluster/net-state'
 import { seededRandom } from '@cluster/prelude'
 import { createModelKernel } from '@cluster/testing/model-kernel'
 import { beforeEach, describe, expect, it } from 'vitest'
@@ -7,12 +7,13 @@ import {
   checkPeer,
   createMemorySubnetFile,
   FlannelError,
+  planDaemonStart,
   planKernelChanges,
   readOverlay,
   readStatus,
   removeOverlay,
+  runNetworks,
 } from '../src/index.ts'
-import { planDaemonStart, runNetworks } from '../src/internal.ts'
 import {
   bareMachine,
   networkPerTest,

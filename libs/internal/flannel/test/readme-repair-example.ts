@@ -1,5 +1,5 @@
 import { createFlannel, createMemorySubnetFile } from '@cluster/flannel'
-import { emptyNetworkState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/net-state'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { createModelKernel } from '@cluster/testing/model-kernel'

@@ -6,8 +6,9 @@ import {
   type OpenUdpTunnel,
   type UdpTunnelCounters,
   type UdpTunnelPeer,
-} from '@cluster/linux-net/state'
+} from '@cluster/net-state'
 import {
+  assert,
   type Clock,
   createHandle,
   isClusterError,
@@ -16,7 +17,6 @@ import {
   seededRandom,
   silentMeter,
 } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
 import { createManualClock, createModelKv, type ManualClock, type ModelKv } from '@cluster/testing'
 import { createModelKernel, type ModelKernel } from '@cluster/testing/model-kernel'
 import { afterEach, beforeEach } from 'vitest'

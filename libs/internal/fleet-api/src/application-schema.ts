@@ -2,7 +2,7 @@
  * The entities of applications, which the original fleet does not have. `@cluster/rollout` documents the fields of
  * revisions and plans; the compiler checks in the handlers that both agree.
  */
-import { revisionCauseSchema, stepWaitSchema } from '@cluster/rollout/internal/schemas'
+import { revisionCauseSchema, stepWaitSchema } from '@cluster/rollout'
 import * as v from 'valibot'
 import { refusal } from './refusal.ts'
 import { limitedArray, limitedString, unitText } from './request-limits.ts'

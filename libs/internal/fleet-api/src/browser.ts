@@ -1,84 +1,9 @@
 /**
  * The fleet v1 API for a web page: the same client over `fetch`, without Node's modules.
- * @packageDocumentation
  */
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { FleetApiError } from './errors.ts'
 import { decodeWarningHeader, errorCodeHeader } from './warning.ts'
-
-export type { TargetState } from '@cluster/scheduler'
-export type { UnitOption } from '@cluster/unit-file'
-export type {
-  ApplicationHistoryEntry,
-  ApplicationInstance,
-  ApplicationPlan,
-  ApplicationStatus,
-} from './application-schema.ts'
-export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
-export {
-  FleetApiError,
-  type FleetApiErrorCode,
-  type FleetErrorResponse,
-  isFleetApiError,
-  isTransientError,
-} from './errors.ts'
-export type { EventFact, MoveCause } from './event-fact.ts'
-export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
-export type { ClusterName } from './name-routes.ts'
-export { hasAgentAcceptedOrder } from './order.ts'
-export type { UnitChange } from './put-unit.ts'
-export type { FleetRebalancePlan } from './rebalance-routes.ts'
-export type { FleetReboot } from './reboot-routes.ts'
-export { type FleetRefusal, renderRefusals } from './refusal.ts'
-export type {
-  AgentUnitReport,
-  FleetAccessRules,
-  FleetAnomalies,
-  FleetAuthority,
-  FleetBackup,
-  FleetCertificate,
-  FleetClusterInfo,
-  FleetCordon,
-  FleetEngineLeader,
-  FleetHomes,
-  FleetJoinToken,
-  FleetKnownMachine,
-  FleetLog,
-  FleetLogLine,
-  FleetMachine,
-  FleetSteps,
-  FleetStoreConflict,
-  FleetStoreMember,
-  FleetStoreMembership,
-  FleetUnit,
-  FleetUnitState,
-  FleetUpdateFailure,
-  FleetUser,
-  JobResult,
-  MachinePlacementVerdict,
-  MetadataChange,
-  OneTimeUnitCommand,
-  PlacementExplanation,
-  PutUnitResult,
-  RescheduleBrakeStatus,
-  UnitFailureReason,
-  UnitStartResult,
-} from './schema.ts'
-export type { FleetSecrets } from './secret-routes.ts'
-export {
-  describeUnitStatus,
-  isHealthyStatus,
-  isUnitReady,
-  isUnitRunning,
-  statusWithoutRun,
-  type UnitStatus,
-  type UnitStatusInput,
-  type UnitStatusKind,
-  unitStatusKinds,
-  unitStatusOf,
-} from './unit-status.ts'
-export type { FleetEvent, WatchCursor, WatchOptions } from './watch.ts'
-export type { WhatIfQuestion, WhatIfResult } from './what-if-routes.ts'
 
 /** The options of `createFetchFleetClient`. `fetch` replaces the global one, for example to add headers. */
 export type FetchFleetClientOptions = FleetClientOptions & {
@@ -133,8 +58,3 @@ export function createFetchFleetClient({
     options,
   )
 }
-export type { ExecControl, ExecRequest } from './exec-session.ts'
-export { canAcknowledge, failureTolerance, isQuorumUnknown } from './failure-tolerance.ts'
-export type { LogStreamQuery, MergedLogLine } from './log-routes.ts'
-export type { LogStreamEvent } from './log-stream.ts'
-export type { FleetUsage } from './usage-routes.ts'

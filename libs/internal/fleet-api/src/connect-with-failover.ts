@@ -1,8 +1,7 @@
 /** The client of a fixed list of daemons. */
 
 import { createHttpClient } from '@cluster/http'
-import { createHandle, type Handle } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { createHandle, type Handle, systemClock } from '@cluster/prelude'
 import { createFleetClient, type FleetClient } from './client.ts'
 import { type ConnectFleetOptions, createHttpTransport } from './connect.ts'
 import { parseEndpoint } from './endpoint.ts'

@@ -9,8 +9,8 @@ import {
   HttpError,
   type HttpHeaders,
   readText,
+  systemErrorCode,
 } from '@cluster/http'
-import { systemErrorCode } from '@cluster/http/internal'
 import { createHandle, type Handle } from '@cluster/prelude'
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { defaultEndpoint } from './defaults.ts'

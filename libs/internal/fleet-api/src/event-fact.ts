@@ -7,7 +7,7 @@ import {
   revisionCauseSchema,
   stepCauseSchema,
   stepWaitSchema,
-} from '@cluster/rollout/internal/schemas'
+} from '@cluster/rollout'
 import * as v from 'valibot'
 import { interruptionCause, unitReason, verdict } from './schema.ts'
 import type { DecodedValue } from './wire.ts'

@@ -1,6 +1,6 @@
 /** The client side of `GET units/N/exec`. The client imports this module lazily, so that programs can bundle it apart. */
 import type { MessageSocket } from '@cluster/http'
-import { escapeControlCharacters, tryOrUndefined } from '@cluster/prelude/internal'
+import { escapeControlCharacters, tryOrUndefined } from '@cluster/prelude'
 import * as v from 'valibot'
 import { FleetApiError } from './errors.ts'
 import {

@@ -1,5 +1,5 @@
 /** A transport without a network: it calls the API's HTTP handler in the same process. */
-import { createMessageSocketPair, type Handler, type HttpBody } from '@cluster/http/internal/portable'
+import { createMessageSocketPair, type Handler, type HttpBody } from '@cluster/http'
 import type { FleetTransport } from './transport.ts'
 import { decodeWarningHeader, errorCodeHeader } from './warning.ts'
 

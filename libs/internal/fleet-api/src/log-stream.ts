@@ -1,6 +1,6 @@
 /** The client side of `GET logs`. The client imports this module lazily, so that programs can bundle it apart. */
 import type { Clock } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 import { createParser } from 'eventsource-parser'
 import { FleetApiError, isTransientError } from './errors.ts'
 import { type LogStreamQuery, logEvent, type ServerLogEvent } from './log-routes.ts'

@@ -1,8 +1,7 @@
 /** Logging in and out. A login token is `URL[,URL…]#FINGERPRINT[,FINGERPRINT].CODE`: members, their CAs, a login code. */
 
 import { createHash, randomBytes } from 'node:crypto'
-import { fetchServerCertificates } from '@cluster/http'
-import { isIpAddress, urlHostname } from '@cluster/http/internal'
+import { fetchServerCertificates, isIpAddress, urlHostname } from '@cluster/http'
 import { readCertificate, readCertificates } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetClient } from './client.ts'

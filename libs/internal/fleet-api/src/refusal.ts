@@ -1,6 +1,6 @@
 /** Extension: why fleetd refuses a command, as a kind with fields (docs/decisions/037-facts-are-data.md). */
 import type { RefusalPlace } from '@cluster/rollout'
-import { fact, factUnion, refusalFacts } from '@cluster/rollout/internal/schemas'
+import { fact, factUnion, refusalFacts } from '@cluster/rollout'
 import * as v from 'valibot'
 import type { DecodedValue, Schema } from './wire.ts'
 

@@ -1,7 +1,7 @@
 /** Sends the request of one route and turns the reply into a value or a `FleetApiError`. */
 
 import { renderGoJson } from '@cluster/go-text'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import {
   FleetApiError,
   type FleetApiErrorCode,

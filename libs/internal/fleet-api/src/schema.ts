@@ -13,7 +13,7 @@ import {
   stepWaitSchema,
   transferPhases,
   waitSchema,
-} from '@cluster/rollout/internal/schemas'
+} from '@cluster/rollout'
 import type { Explanation, PlacementVerdict } from '@cluster/scheduler'
 import { verdictText } from '@cluster/scheduler/internal'
 import { unitFailureKinds } from '@cluster/unit-file'

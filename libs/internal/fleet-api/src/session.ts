@@ -1,11 +1,9 @@
 /** The client of a logged-in user. It fails over between the members, and follows changes of members, CAs and CRLs. */
 
-import { createHttpClient, type HttpClient } from '@cluster/http'
-import { systemErrorCode } from '@cluster/http/internal'
+import { createHttpClient, type HttpClient, systemErrorCode } from '@cluster/http'
 import { type Certificate, readCertificates, readRevocationLists } from '@cluster/pki'
 import { isCrlIssuedBy, joinPem } from '@cluster/pki/internal'
-import { createHandle, type Handle } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { createHandle, type Handle, systemClock } from '@cluster/prelude'
 import { createFleetClient, type FleetClient } from './client.ts'
 import { type ConnectionOptions, createHttpTransport } from './connect.ts'
 import { parseEndpoint } from './endpoint.ts'

@@ -1,5 +1,5 @@
 import { serve } from '@cluster/http'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
 import { createFetchFleetClient } from './browser.ts'
 import type { FleetClient, FleetClientOptions } from './client.ts'

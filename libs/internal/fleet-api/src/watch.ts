@@ -4,7 +4,7 @@
  */
 
 import type { Clock } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 import { createParser, type EventSourceMessage } from 'eventsource-parser'
 import { FleetApiError, isTransientError } from './errors.ts'
 import type { RouteReply } from './route-caller.ts'

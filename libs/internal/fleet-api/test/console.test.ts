@@ -14,10 +14,16 @@ import {
 } from '@cluster/http'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createFetchFleetClient } from '../src/browser.ts'
-import { type ConsoleSite, withConsole } from '../src/console.ts'
-import { connectFleet } from '../src/index.ts'
-import { type Route, routes } from '../src/internal.ts'
-import { type ConsoleServerOptions, connectWithFailover, openConsoleServer } from '../src/remote.ts'
+import {
+  type ConsoleServerOptions,
+  type ConsoleSite,
+  connectFleet,
+  connectWithFailover,
+  openConsoleServer,
+  type Route,
+  routes,
+  withConsole,
+} from '../src/index.ts'
 
 const files = new Map([
   ['index.html', { bytes: gzipSync('<meta property="csp-nonce" nonce="NONCE">'), isGzipped: true }],

@@ -1,7 +1,7 @@
 /** A controller is one loop of fleetd, such as the agent or the engine. `createFleet` runs a list of them. */
 
 import type { Clock, Random } from '@cluster/prelude'
-import { allowManyListeners } from '@cluster/prelude/system'
+import { allowManyListeners } from '@cluster/prelude'
 import type { RebootWindow } from '@cluster/rollout'
 import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import type { FleetEvents } from './events.ts'

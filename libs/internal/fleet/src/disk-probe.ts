@@ -5,7 +5,7 @@
  * @see docs/decisions/046-renewals-in-memory.md
  */
 
-import { canAcknowledge, type FleetStoreMember, failureTolerance } from '@cluster/fleet-api/browser'
+import { canAcknowledge, type FleetStoreMember, failureTolerance } from '@cluster/fleet-api'
 import type { Clock } from '@cluster/prelude'
 
 /** The part of `StoreMembers` that tells the members' health. */

@@ -1,11 +1,18 @@
 /** Log lines and metrics of the service: one function per event. `fleetctl events` is in `event-log/`. */
 
-import { describeEvent } from '@cluster/fleet-api/internal'
+import { describeEvent } from '@cluster/fleet-api'
 import { createStoreOutageLog } from '@cluster/kv/internal'
-import { type Clock, describeError, isClusterError, type LogFields, type Logger, type Meter } from '@cluster/prelude'
-import { createLogLimiter } from '@cluster/prelude/internal'
+import {
+  type Clock,
+  createLogLimiter,
+  describeError,
+  isClusterError,
+  type LogFields,
+  type Logger,
+  type Meter,
+} from '@cluster/prelude'
+import type { Transfer } from '@cluster/rollout'
 import { describeStepCause, type RebootEvent, type Step } from '@cluster/rollout'
-import type { Transfer } from '@cluster/rollout/internal'
 import { describeTaskReason, type EngineTask, type MachineTask } from '@cluster/scheduler'
 import { migrationEngineVersion } from './registry/codec.ts'
 

@@ -4,7 +4,7 @@
  */
 
 import type { FleetClient } from '@cluster/fleet-api'
-import type { Handler } from '@cluster/http/internal/portable'
+import type { Handler } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
 import { defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'

@@ -4,13 +4,16 @@
  * writes the state of a cluster in its store.
  * @packageDocumentation
  */
+
 export type { CheckpointStorage } from './agent/checkpoint.ts'
 export type { DataJobs } from './agent/data-jobs-port.ts'
 export type { FileSetStorage } from './agent/file-sets.ts'
 export type { SecretSetStorage } from './agent/secret-set-storage.ts'
+export { isAccessDenied } from './api/access.ts'
 export type { AuthorityPort } from './api/authority-port.ts'
 export { assertLocalListener } from './api/check-listener.ts'
 export type { ListCertificates, StoreMembers } from './api/context.ts'
+export { importWhatIf } from './api/import-what-if.ts'
 export { createStoreClient, type StoreClientOptions } from './api/store-api.ts'
 export { serveApiWorker } from './api/worker.ts'
 export type { ApiWorker } from './api/worker-port.ts'
@@ -19,8 +22,30 @@ export { FleetError, type FleetErrorCode } from './errors.ts'
 export type { AuditEntry } from './events.ts'
 export { createFleet, type Fleet, type FleetMachine, type FleetOptions, fleetDefaults } from './fleet.ts'
 export type { LargeFileOptions, LargeFileStorage } from './large-files/ports.ts'
+export { homesBeforeTask, planDataRecords } from './leader/placement/data-records.ts'
+export { createIncrementalPlan } from './leader/placement/incremental-plan.ts'
+export { createRolloutPlanner } from './leader/rollout/rollout-planner.ts'
+export {
+  type CopyResult,
+  copyStoreKeys,
+  type FinishMigrationResult,
+  finishMigration,
+  type StoreMigrationOptions,
+  switchStore,
+} from './migration/migrate-store.ts'
 export { agentRights } from './registry/agent-rights.ts'
+export { awaitAgents } from './registry/awaited-agents.ts'
+export { engineVersion } from './registry/cluster-version.ts'
 export type { ClusterView, RegistryMachine, RegistryUnit } from './registry/cluster-view.ts'
+export { defaultPrefix } from './registry/default-prefix.ts'
+export { swapDataRecord } from './registry/key-client.ts'
 export { createKeyspace, type Keyspace } from './registry/keyspace.ts'
+export { defaultLargeFileQuotaBytes } from './registry/large-files.ts'
+export { storeCertifiedAddresses } from './registry/machine-address.ts'
 export { createRegistry, type Registry } from './registry/registry.ts'
+export { type RemainingClaim, type RemoveMachineOptions, removeMachineRecords } from './registry/remove-machine.ts'
+export { registryLimits } from './registry/stored-value.ts'
+export { createClusterViewReader } from './registry/view-reader.ts'
 export type { AgeCipher, AgeKey, AgePort } from './secrets/age-port.ts'
+export { linkPath } from './streams/protocol.ts'
+export { watchProbeIntervalMs } from './watch-probe-interval.ts'

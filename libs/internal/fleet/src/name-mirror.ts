@@ -1,7 +1,7 @@
 /** Every fleetd follows the names in the store. They lie beside the registry's prefix, so this is a watch of its own. */
 import { follow, type Kv, type PrefixView, type Revision } from '@cluster/kv'
 import type { Clock, Random } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger } from '@cluster/prelude'
 import type { FleetEvents } from './events.ts'
 import { createListeners } from './listeners.ts'
 import type { ObservedCluster } from './observed-cluster.ts'

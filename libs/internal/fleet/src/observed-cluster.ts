@@ -6,7 +6,7 @@
 
 import { type FollowUpdate, follow, type Key, type Kv, type KvEntry, type PrefixView, type Revision } from '@cluster/kv'
 import type { Clock, LogFields, Logger, Random } from '@cluster/prelude'
-import { createLogLimiter } from '@cluster/prelude/internal'
+import { createLogLimiter } from '@cluster/prelude'
 import { runSync } from '@cluster/scheduler/internal'
 import type { FleetEvents } from './events.ts'
 import { createListeners } from './listeners.ts'

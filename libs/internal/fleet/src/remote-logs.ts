@@ -5,10 +5,9 @@
  */
 
 import type { FleetLogLine } from '@cluster/fleet-api'
-import { invocationPattern } from '@cluster/fleet-api/internal'
+import { invocationPattern } from '@cluster/fleet-api'
 import type { Kv } from '@cluster/kv'
-import { type Clock, describeError, isClusterError, type Random } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { type Clock, describeError, getOrCreate, isClusterError, type Random } from '@cluster/prelude'
 import type { JournalEntry } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import { FleetError } from './errors.ts'

@@ -1,5 +1,5 @@
 /** Lets long computations yield to the event loop, so that they do not delay heartbeats and requests. */
-import { yieldToEventLoop } from '@cluster/prelude/system'
+import { yieldToEventLoop } from '@cluster/prelude'
 
 /** A computation that yields every few milliseconds, and returns its result at the end. */
 export type YieldingComputation<T> = Generator<undefined, T, undefined>

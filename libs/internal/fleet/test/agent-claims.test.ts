@@ -2,9 +2,9 @@
  * A machine's word about itself never becomes a destination or a right. The keys come from the table of rights, and their
  * fields from the schemas. A new key or field fails here until it is classified.
  */
-import { agentUnitReportSchema } from '@cluster/fleet-api/internal'
+import { agentUnitReportSchema } from '@cluster/fleet-api'
 import type { NameRecord } from '@cluster/rollout'
-import { dataReportSchema } from '@cluster/rollout/internal'
+import { dataReportSchema } from '@cluster/rollout'
 import { createPlanner, defaultPolicy, explain } from '@cluster/scheduler'
 import { runSync } from '@cluster/scheduler/internal'
 import { describe, expect, it } from 'vitest'

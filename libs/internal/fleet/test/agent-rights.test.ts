@@ -4,8 +4,7 @@ import type { Precondition } from '@cluster/kv'
 import type { ModelKv } from '@cluster/testing'
 import { sleepServiceText, startCluster } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
-import { agentRights } from '../src/index.ts'
-import { defaultPrefix as fleet } from '../src/internal.ts'
+import { agentRights, defaultPrefix as fleet } from '../src/index.ts'
 
 /** A connection to the store that notes what the table refuses. */
 function withAccessCheck(store: ModelKv, machine: string, refused: string[]): ModelKv {

@@ -1,14 +1,12 @@
 /** The routes of applications and blobs, with revisions that are written by hand: what they refuse, and to whom. */
-import type { FleetClient } from '@cluster/fleet-api'
-import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
+
+import { createFleetClient, createInProcessTransport, type FleetClient, type FleetTransport } from '@cluster/fleet-api'
 import { createFleetOps } from '@cluster/fleet-ops/internal'
-import type { Revision, RevisionGroup } from '@cluster/rollout'
-import { sha256Hex } from '@cluster/rollout/internal'
+import { type Revision, type RevisionGroup, sha256Hex } from '@cluster/rollout'
 import { createModelKv } from '@cluster/testing'
 import { sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { describe, expect, it } from 'vitest'
-import { createKeyspace } from '../src/index.ts'
-import { copyStoreKeys } from '../src/internal.ts'
+import { copyStoreKeys, createKeyspace } from '../src/index.ts'
 import { createBlobStore } from '../src/registry/blobs.ts'
 
 const keyspace = createKeyspace()

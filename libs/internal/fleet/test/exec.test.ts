@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream'
 import type { ExecControl, ExecRequest, FleetClient } from '@cluster/fleet-api'
-import { execInputWindow } from '@cluster/fleet-api/internal'
+import { execInputWindow } from '@cluster/fleet-api'
 import { createApiRequest } from '@cluster/testing/support/api-cluster'
 import { createStreamCluster } from '@cluster/testing/support/stream-cluster'
 import { afterEach, beforeEach, expect, it } from 'vitest'

@@ -1,10 +1,8 @@
 /** What a hostile or revoked machine has reported about a unit must not keep the unit from running elsewhere. */
-import { hasAgentAcceptedOrder } from '@cluster/fleet-api'
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { createFleetClient, createInProcessTransport, hasAgentAcceptedOrder } from '@cluster/fleet-api'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { createKeyspace } from '../src/index.ts'
-import { removeMachineRecords } from '../src/internal.ts'
+import { createKeyspace, removeMachineRecords } from '../src/index.ts'
 import { decodeJobObject } from '../src/registry/codec.ts'
 
 const keyspace = createKeyspace()

@@ -1,7 +1,7 @@
 /** What anybody who reaches the store may write below fleet's prefix, and what must not come of it. */
 import { setImmediate } from 'node:timers/promises'
 import { toRevision } from '@cluster/kv'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { escapeControlCharacters } from '@cluster/prelude'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import fc from 'fast-check'
 import { afterEach, beforeEach, expect, it } from 'vitest'

@@ -2,7 +2,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of unit files
 
 import { createHash } from 'node:crypto'
-import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
+import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api'
 import { commitRevision, createFleetOps, type UploadProgress } from '@cluster/fleet-ops/internal'
 import { ok } from '@cluster/prelude'
 import { buildRevision, createSourceTree } from '@cluster/rollout'

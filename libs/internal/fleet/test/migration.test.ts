@@ -10,14 +10,14 @@ import {
   type TestMachine,
 } from '@cluster/testing/support/api-cluster'
 import { afterEach, expect, it } from 'vitest'
-import { createKeyspace } from '../src/index.ts'
 import {
   copyStoreKeys,
+  createKeyspace,
   defaultPrefix,
   finishMigration,
   type StoreMigrationOptions,
   switchStore,
-} from '../src/internal.ts'
+} from '../src/index.ts'
 
 const toStop: (() => unknown)[] = []
 afterEach(async () => {

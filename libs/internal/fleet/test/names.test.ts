@@ -1,5 +1,6 @@
 /** Names on whole clusters: what the leader decides, and what every machine has in its zone file. */
-import type { Zone } from '@cluster/dns/internal/zone'
+
+import type { Zone } from '@cluster/dns'
 import { createModelKv } from '@cluster/testing'
 import type { TestCluster, TestClusterOptions } from '@cluster/testing/internal'
 import { expect, it } from 'vitest'

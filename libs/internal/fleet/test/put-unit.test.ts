@@ -1,5 +1,5 @@
 import type { FleetClient } from '@cluster/fleet-api'
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api'
 import { parseUnitOptions, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 

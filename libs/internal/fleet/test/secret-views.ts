@@ -1,6 +1,6 @@
 /** Views of a registry in which the units of the application `shop` name the secret `password`. */
 import { toRevision } from '@cluster/kv'
-import { secretSetOf } from '@cluster/rollout/internal'
+import { secretSetOf } from '@cluster/rollout'
 import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import type { ClusterView } from '../src/registry/cluster-view.ts'
 import { encodeJobObject, encodeUnitText } from '../src/registry/codec.ts'

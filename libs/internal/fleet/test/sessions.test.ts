@@ -1,7 +1,7 @@
 /** Login codes and sessions, as a caller on a TLS port without client certificates sees them. Access control is off. */
 import { createHash } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
-import { type Route, routes } from '@cluster/fleet-api/internal'
+import { type Route, routes } from '@cluster/fleet-api'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { createApiRequest, readApiResponse, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'

@@ -1,6 +1,6 @@
 /** Helpers for the tests of updates. They write texts as the leader does, because the API refuses `FileSet=`. */
 import type { FileEntry } from '@cluster/rollout'
-import { fileSetDirectory, sha256Hex } from '@cluster/rollout/internal'
+import { fileSetDirectory, sha256Hex } from '@cluster/rollout'
 import { machineIdAt, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { loadableUnit } from '@cluster/unit-manager'
 import { createKeyspace } from '../src/index.ts'

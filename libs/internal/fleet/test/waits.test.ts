@@ -1,5 +1,6 @@
 /** How long the cluster itself waits. In virtual time nothing else takes any, unless a test slows the store down. */
-import type { Zone } from '@cluster/dns/internal/zone'
+
+import type { Zone } from '@cluster/dns'
 import type { TestClusterOptions } from '@cluster/testing/internal'
 import { expect, it } from 'vitest'
 import { createWorld, keyspace, service, type World, web } from './rollout-world.ts'

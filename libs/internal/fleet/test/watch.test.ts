@@ -1,5 +1,5 @@
 import type { FleetEvent } from '@cluster/fleet-api'
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api'
 import type { HttpResponse } from '@cluster/http'
 import {
   createApiRequest,

@@ -1,7 +1,7 @@
 /** Small operations that the directories of file sets and of large files share. */
 import { createHash } from 'node:crypto'
 import { open } from 'node:fs/promises'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import { createSerialQueue } from '@cluster/prelude'
 
 /** Readers take turns, so that a hundred of them occupy one thread of Node's pool, and little of each turn of the event loop. */
 const enqueueRead = createSerialQueue()

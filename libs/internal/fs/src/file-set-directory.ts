@@ -11,7 +11,7 @@
 import { createHash } from 'node:crypto'
 import { chmod, lstat, readdir, readFile, rename, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import { ensureDirectoryAsync } from './ensure-directory.ts'
 import { flushDirectory, hashFile, ignoring, requireSha256, unlessMissing } from './file-access.ts'
 import { writeFileAtomic } from './write-file-atomic.ts'

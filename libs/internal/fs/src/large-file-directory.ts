@@ -2,7 +2,7 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { open, readdir, rename, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import { createKeyedSerialQueue } from '@cluster/prelude/internal'
+import { createKeyedSerialQueue } from '@cluster/prelude'
 import { ensureDirectoryAsync } from './ensure-directory.ts'
 import { flushDirectory, hashFile, ignoring, readChunks, requireSha256, unlessMissing } from './file-access.ts'
 import { createPacedWriter } from './paced-writer.ts'

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { lockDirectory, readLockHolder, withDirectoryLock } from './lock-directory.ts'
 

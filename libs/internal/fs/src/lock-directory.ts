@@ -33,8 +33,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { err, ok, type Result } from '@cluster/prelude'
-import { errnoOf, tryOrUndefined } from '@cluster/prelude/internal'
+import { err, errnoOf, ok, type Result, tryOrUndefined } from '@cluster/prelude'
 
 const { O_CREAT, O_EXCL, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants
 

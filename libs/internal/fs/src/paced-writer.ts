@@ -3,7 +3,7 @@
  * seconds, also that of a Raft log, so this flushes as it goes.
  */
 import { type FileHandle, writeFile } from 'node:fs/promises'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import { createSerialQueue } from '@cluster/prelude'
 
 const flushEveryBytes = 8 * 1024 * 1024
 /** One flush at a time in this thread. Each occupies one of the four threads of Node's pool, which a log needs too. */

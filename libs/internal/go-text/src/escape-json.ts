@@ -1,6 +1,6 @@
 /** Escapes JSON strings exactly as Go's encoder does (docs/rules/etcd-v2.md §1.8). This is on the store's hot path. */
 import type { ByteString } from '@cluster/prelude'
-import { portableLatin1Codec, utf8SequenceLength } from '@cluster/prelude/internal'
+import { portableLatin1Codec, utf8SequenceLength } from '@cluster/prelude'
 
 const needsEscape = /[^ !#-%'-;=?-[\]-\x7f]/
 

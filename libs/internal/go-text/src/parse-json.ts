@@ -3,8 +3,7 @@
  * leaves a field unchanged, and the last duplicate wins. Input and output are byte strings. Sources:
  * docs/rules/etcd-v2.md §3.1, §4.3.
  */
-import { type ByteString, byteStringOf, decodeUtf8ByteString, err, ok, type Result } from '@cluster/prelude'
-import { map } from '@cluster/prelude/internal'
+import { type ByteString, byteStringOf, decodeUtf8ByteString, err, map, ok, type Result } from '@cluster/prelude'
 import { goQuoteBytes } from './quote.ts'
 
 /** A parsed JSON value. Objects keep their fields in order, with duplicates, as decoding into a Go struct needs. */

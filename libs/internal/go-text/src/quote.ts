@@ -1,6 +1,5 @@
 /** Go's `%q` quoting: strings in double quotes, runes in single quotes. */
-import { type ByteString, byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
-import { utf8SequenceLength } from '@cluster/prelude/internal'
+import { type ByteString, byteStringOf, decodeUtf8ByteString, utf8SequenceLength } from '@cluster/prelude'
 
 const namedEscapes: ReadonlyMap<string, string> = new Map(
   Object.entries({ '\x07': 'a', '\b': 'b', '\t': 't', '\n': 'n', '\v': 'v', '\f': 'f', '\r': 'r', '\\': '\\' }),

@@ -1,7 +1,7 @@
 /** Reports the connections of a server that end with an error. `node:http2` ends them before any handler sees a call. */
 import type { ServerHttp2Session } from 'node:http2'
 import type { Http2Handover } from '@cluster/http'
-import { errnoOf } from '@cluster/prelude/internal'
+import { errnoOf } from '@cluster/prelude'
 
 /** How a client has used its connection so far. */
 export type ConnectionUsage = {

@@ -1,13 +1,16 @@
 /** An HTTP/2 connection to one server. It opens on demand or after a failure, and sends keepalives during calls. */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type OutgoingHttpHeaders } from 'node:http2'
-import { type ClientTls, HttpError, isRequestNotSentError, type ServerOwnerPolicy } from '@cluster/http'
 import {
+  type ClientTls,
   createTlsConnector,
+  HttpError,
+  isRequestNotSentError,
+  type ServerOwnerPolicy,
   systemErrorCode,
   type TlsConnector,
   toHttpError,
   verifyServerOwner,
-} from '@cluster/http/internal'
+} from '@cluster/http'
 import type { Logger } from '@cluster/prelude'
 import { GrpcError } from './errors.ts'
 

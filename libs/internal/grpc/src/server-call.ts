@@ -4,7 +4,7 @@
  */
 import { constants, type IncomingHttpHeaders, type OutgoingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
 import type { Http2Handover, HttpPeer } from '@cluster/http'
-import { countedBytesMax } from '@cluster/http/internal'
+import { countedBytesMax } from '@cluster/http'
 import { describeError, type Logger } from '@cluster/prelude'
 import { GrpcError, statusOf } from './errors.ts'
 import { encodeFrame, encodeFrameHead, FrameReader } from './frame.ts'

@@ -1,6 +1,5 @@
 /** Listen addresses: a host and port, a unix socket, or a socket from systemd's socket activation. */
-import { err, ok, type Result } from '@cluster/prelude'
-import { joinHostPort } from '@cluster/prelude/internal'
+import { err, joinHostPort, ok, type Result } from '@cluster/prelude'
 
 /** Where a server listens: a TCP port, a unix socket, or an inherited socket. See `parseListenAddress`. */
 export type ListenAddress =

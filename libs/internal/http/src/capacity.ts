@@ -1,7 +1,7 @@
 /** The limits that all listeners of a process share, because file descriptors and memory are per process. */
 
 import { readFileSync } from 'node:fs'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import { processWideListenerLimits } from './limits.ts'
 import { MemoryBudget } from './memory-budget.ts'
 

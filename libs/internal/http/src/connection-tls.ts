@@ -2,7 +2,7 @@
 import type { Duplex } from 'node:stream'
 import type { ConnectionOptions } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import type { ClientTls } from './tls.ts'
 
 /** Both parts of a client's TLS. Every connection needs both. */

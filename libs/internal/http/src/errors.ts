@@ -1,5 +1,4 @@
-import { ClusterError, isClusterError } from '@cluster/prelude'
-import { errnoOf } from '@cluster/prelude/internal'
+import { ClusterError, errnoOf, isClusterError } from '@cluster/prelude'
 
 /** The codes of `HttpError`, for servers and clients. */
 export type HttpErrorCode =

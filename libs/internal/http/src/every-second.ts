@@ -1,5 +1,5 @@
 /** One timer for the certificate checks of all listeners and streams of a thread, so that it wakes up once a second for them. */
-import { msUntilWholeSecond } from '@cluster/prelude/internal'
+import { msUntilWholeSecond } from '@cluster/prelude'
 
 /** How often a peer is verified again although no file has changed, because CAs and CRLs expire too. */
 export const reverifyIntervalMs = 60_000

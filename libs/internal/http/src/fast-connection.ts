@@ -5,7 +5,7 @@
  */
 import type { Socket } from 'node:net'
 import type { Logger } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import type { HostOriginCheck } from './browser-guard.ts'
 import type { ConnectionLimiter, EvictableConnection } from './capacity.ts'
 import type { DeadlineTracker } from './deadlines.ts'

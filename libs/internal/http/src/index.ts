@@ -4,6 +4,7 @@
  * server with a lower-level interface.
  * @packageDocumentation
  */
+
 export {
   type InvalidAddress,
   isLocalOnly,
@@ -11,10 +12,14 @@ export {
   parseListenAddress,
   renderListenAddress,
   socketActivationSockets,
+  urlHostname,
 } from './address.ts'
 export type { AllowedHostsAndOrigins } from './browser-guard.ts'
-export { HttpError, type HttpErrorCode, isRequestNotSentError } from './errors.ts'
+export { fileDescriptorsMax, processConnectionLimiter } from './capacity.ts'
+export { createTlsConnector, type TlsConnector } from './connection-tls.ts'
+export { HttpError, type HttpErrorCode, isRequestNotSentError, systemErrorCode, toHttpError } from './errors.ts'
 export type { Exchange, ExchangeHandler, ExchangeLimits, ExchangeServeOptions, ResponseStream } from './exchange.ts'
+export { FairQueue } from './fair-queue.ts'
 export {
   createHttpClient,
   type FetchRequest,
@@ -22,8 +27,21 @@ export {
   type HttpClient,
   type HttpClientOptions,
 } from './fetch.ts'
+export {
+  type FrameClientOptions,
+  type FrameHeaders,
+  type FrameServerOptions,
+  type FrameStreamAdmission,
+  type JsonResponse,
+  openFrameStream,
+  serveFrameStreams,
+} from './frame-server.ts'
+export type { FrameSender } from './frame-stream.ts'
 export { decodedBody, withGzip } from './gzip.ts'
 export {
+  acceptsGzip,
+  asksForWebSocket,
+  bodyTooLarge,
   emptyResponse,
   getHeader,
   type Handler,
@@ -41,14 +59,22 @@ export {
   type StreamedBody,
   textResponse,
 } from './handler.ts'
+export { probeHttpServer, probeTcpServer, type ServerProbe } from './health-probes.ts'
 export type { Http2Acceptor, Http2Connection, Http2Handover } from './http2-handover.ts'
-export type { MessageSocket, SocketMessage } from './message-socket.ts'
+export { isIpAddress } from './ip-address.ts'
+export { defaultExchangeLimits, defaultServeLimits, handshakeLimits, processWideListenerLimits } from './limits.ts'
+export { countedBytesMax, MemoryBudget, type MemoryBudgetConsumer } from './memory-budget.ts'
+export { createMessageSocketPair, type MessageSocket, type SocketMessage } from './message-socket.ts'
+export { createRefusedConnectionLog, type RefusedConnectionLog } from './refusal-log.ts'
 export { serveExchanges } from './serve-fast.ts'
 export { type HttpListener, type ServeLimits, type ServeOptions, serve } from './serve-node.ts'
 export { fetchServerCertificates, type ServerCertificatesOptions } from './server-certificates.ts'
-export type { ServerOwnerPolicy } from './server-owner.ts'
+export { type ServerOwnerPolicy, verifyServerOwner } from './server-owner.ts'
+export { statusText } from './status-text.ts'
+export { holdTcpPorts, probeTcpPort, type TcpProbeOptions } from './tcp-ports.ts'
 export {
   type ClientTls,
+  defaultCrlFileForCa,
   type PeerTls,
   readReloadableTlsFiles,
   readTlsFiles,
@@ -56,5 +82,6 @@ export {
   type TlsCredentials,
   type TlsFiles,
   tls12CipherSuites,
+  tlsWarnings,
 } from './tls.ts'
 export { withHttpProxy } from './web-proxy.ts'

@@ -1,6 +1,6 @@
 /** A two-way stream of messages with back pressure: a WebSocket, or its equivalent within one process. */
 import type { SyncHandle } from '@cluster/prelude'
-import { createChannel } from '@cluster/prelude/internal'
+import { createChannel } from '@cluster/prelude'
 
 /** A text message or a binary one. */
 export type SocketMessage = string | Uint8Array

@@ -4,7 +4,7 @@
  */
 import type { Socket } from 'node:net'
 import type { LogFields, Logger } from '@cluster/prelude'
-import { joinHostPort } from '@cluster/prelude/internal'
+import { joinHostPort } from '@cluster/prelude'
 
 const lineEveryMs = 60_000
 

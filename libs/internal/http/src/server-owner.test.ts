@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { expect, it, onTestFinished } from 'vitest'
 import { verifyServerOwner } from './server-owner.ts'
 

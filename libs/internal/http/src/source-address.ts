@@ -1,6 +1,6 @@
 /** Applies `sourceAddress` of a client's TLS options to one connection. */
 import { networkInterfaces } from 'node:os'
-import { ipAddressScope, tryOrUndefined } from '@cluster/prelude/internal'
+import { ipAddressScope, tryOrUndefined } from '@cluster/prelude'
 import type { ClientTls } from './tls.ts'
 
 /** The `localAddress` option for a connection to `host`. It is empty if the kernel must choose. */

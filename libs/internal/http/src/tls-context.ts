@@ -21,8 +21,7 @@ import {
   type TlsKeyPurpose,
 } from '@cluster/pki'
 import { matchesHostname, renderTrustStore } from '@cluster/pki/internal'
-import { describeError, type Logger, silentLogger } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { describeError, getOrCreate, type Logger, silentLogger } from '@cluster/prelude'
 import { screenedCipherSuites } from './handshake-screen.ts'
 import { toDerCertificateChain } from './peer-chain.ts'
 import {

@@ -1,7 +1,7 @@
 /** WebSockets (RFC 6455) by the library `ws`. Import this file lazily: most programs open none. */
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { connect, type Socket } from 'node:net'
-import { assert, createChannel } from '@cluster/prelude/internal'
+import { assert, createChannel } from '@cluster/prelude'
 import { WebSocket, WebSocketServer } from 'ws'
 import { keepAliveOptions, webSocketLimits } from './limits.ts'
 import type { MessageSocket, SocketMessage } from './message-socket.ts'

@@ -1,8 +1,7 @@
 /** Exchanges over node's own HTTP server: the first listener, and what the fast one is held to. */
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
-import { createHandle, type Logger, silentLogger } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert, createHandle, type Logger, silentLogger } from '@cluster/prelude'
 import { renderListenAddress } from '../src/address.ts'
 import { createHostOriginCheck } from '../src/browser-guard.ts'
 import { processConnectionLimiter } from '../src/capacity.ts'

@@ -20,15 +20,17 @@ import type { Logger } from '@cluster/prelude'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import {
   createHttpClient,
+  defaultCrlFileForCa,
   fetchServerCertificates,
   type HttpListener,
+  openFrameStream,
   readReloadableTlsFiles,
   readText,
   serve,
+  serveFrameStreams,
   type TlsFiles,
   textResponse,
 } from '../src/index.ts'
-import { defaultCrlFileForCa, openFrameStream, serveFrameStreams } from '../src/internal.ts'
 import { TlsContext } from '../src/tls-context.ts'
 
 let folder = ''

@@ -18,8 +18,8 @@ import {
   readTlsFiles,
   serve,
   textResponse,
+  tlsWarnings,
 } from '../src/index.ts'
-import { tlsWarnings } from '../src/internal.ts'
 import { guardClientSocket } from '../src/peer-chain.ts'
 
 const toStop: (() => unknown)[] = []

@@ -1,7 +1,7 @@
 /** Unsigned LEB128 varints: seven bits per byte, least significant first, with the top bit as continuation flag. */
 
 import type { ByteString, Latin1Codec } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 
 /** A 53-bit number needs eight bytes. */
 export const varintBytesMax = 8

@@ -7,7 +7,7 @@ import {
   type ListedValueChunk,
   type Listing,
   type Store,
-} from '../src/v2.ts'
+} from '../src/index.ts'
 
 const at = { index: 0, timeMs: 0 }
 const set = (store: Store, path: string, value: string) =>

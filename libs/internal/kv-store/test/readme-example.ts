@@ -1,4 +1,4 @@
-import { createSnapshotRestorer, createStore, decodeCommand, encodeCommand, encodedSizeMax } from '@cluster/kv-store/v2'
+import { createSnapshotRestorer, createStore, decodeCommand, encodeCommand, encodedSizeMax } from '@cluster/kv-store'
 
 const store = createStore()
 const nowMs = Date.UTC(2030, 0, 1)

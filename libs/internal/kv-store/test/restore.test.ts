@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { createSnapshotRestorer, createStore, type Store } from '../src/v2.ts'
+import { createSnapshotRestorer, createStore, type Store } from '../src/index.ts'
 
 const set = (store: Store, path: string, value: string, deadlineMs?: number) =>
   store.apply({ kind: 'set', path, value, isDirectory: false, deadlineMs, isRefresh: false }, { index: 0, timeMs: 0 })

@@ -1,11 +1,10 @@
 /** Applies commands in order through the `ip` and `bridge` batch processes, and maps each failure to its command. */
 
+import type { CommandFailure, Link } from '@cluster/net-state'
+import { commandDeviceName, iprouteProgramFor, type NetworkCommand, renderIpBatchLine } from '@cluster/net-state'
 import { IpBatchProcess } from './batch-process.ts'
 import { parseCommandFailure } from './errors.ts'
 import type { ProgramExecOptions } from './run-program.ts'
-import { commandDeviceName, iprouteProgramFor, type NetworkCommand, renderIpBatchLine } from './state/command.ts'
-import type { CommandFailure } from './state/kernel.ts'
-import type { Link } from './state/network-state.ts'
 
 /** Runs commands through one `ip -batch` and one `bridge -batch` process. Only one `apply` may run at a time. */
 export class IpBatchRunner {

@@ -1,7 +1,7 @@
 /** The errors of this library, and the mapping from the messages of `ip` and `bridge` to failure reasons. */
+
+import type { CommandFailure, CommandFailureReason, NetworkCommand } from '@cluster/net-state'
 import { ClusterError, isClusterError } from '@cluster/prelude'
-import type { NetworkCommand } from './state/command.ts'
-import type { CommandFailure, CommandFailureReason } from './state/kernel.ts'
 
 /** Codes of {@link LinuxNetError}. */
 export type LinuxNetErrorCode =

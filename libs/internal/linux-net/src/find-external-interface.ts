@@ -1,11 +1,11 @@
 /** Finds this machine's external interface, retrying until a timeout. */
 
+import type { RouteLookup } from '@cluster/net-state'
+import { chooseExternalInterface, type ExternalInterface, type InterfaceOptions } from '@cluster/net-state'
 import { type Logger, silentLogger } from '@cluster/prelude'
 import { LinuxNetError } from './errors.ts'
 import { lookUpRoute, observeNetwork } from './observe.ts'
 import type { ProgramExecOptions } from './run-program.ts'
-import { chooseExternalInterface, type ExternalInterface, type InterfaceOptions } from './state/external-interface.ts'
-import type { RouteLookup } from './state/kernel.ts'
 
 /** The criteria for the interface, and how long to wait for it. */
 export type FindInterfaceOptions = ProgramExecOptions &

@@ -1,6 +1,6 @@
 /**
  * Configures a Linux machine's network: links, addresses, routes, neighbours, filter rules and a UDP tunnel. The data
- * types and the diff between two states are in `@cluster/linux-net/state`.
+ * types and the diff between two states are in `@cluster/net-state`.
  * @packageDocumentation
  */
 export { LinuxNetError, type LinuxNetErrorCode } from './errors.ts'
@@ -8,3 +8,4 @@ export { type FindInterfaceOptions, findExternalInterface } from './find-externa
 export { type IprouteAdapterOptions, openIprouteAdapter } from './open-kernel.ts'
 export type { ProgramExecOptions } from './run-program.ts'
 export { openUdpTunnel } from './udp-tunnel/open-udp-tunnel.ts'
+export { runUdpTunnelWorker } from './udp-tunnel/worker.ts'

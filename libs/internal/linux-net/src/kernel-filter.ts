@@ -3,8 +3,7 @@
  * transaction.
  */
 
-import { ignoreErrorCodes, LinuxNetError, type LinuxNetErrorCode, permissionHint } from './errors.ts'
-import { type ProgramExecOptions, type RunProgramOptions, runProgram } from './run-program.ts'
+import type { KernelPacketFilter } from '@cluster/net-state'
 import {
   extractOwnIptablesRules,
   type FirewallBackend,
@@ -14,8 +13,9 @@ import {
   parseNftListing,
   planFirewallChanges,
   usesIptables,
-} from './state/filter.ts'
-import type { KernelPacketFilter } from './state/kernel.ts'
+} from '@cluster/net-state'
+import { ignoreErrorCodes, LinuxNetError, type LinuxNetErrorCode, permissionHint } from './errors.ts'
+import { type ProgramExecOptions, type RunProgramOptions, runProgram } from './run-program.ts'
 
 /** The packet filter of this machine. */
 export class HostPacketFilter implements KernelPacketFilter {

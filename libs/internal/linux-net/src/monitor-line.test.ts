@@ -1,7 +1,7 @@
+import { emptyNetworkState, type NetworkState } from '@cluster/net-state'
 import { describe, expect, it } from 'vitest'
 import { parseMonitorLine } from './monitor-line.ts'
 import { NetworkStateCache } from './network-state-cache.ts'
-import { emptyNetworkState, type NetworkState } from './state/network-state.ts'
 
 // Recorded with iproute2 6.1.0 on Linux 6.18.
 const lines = {

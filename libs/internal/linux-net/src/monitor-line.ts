@@ -1,7 +1,8 @@
 /** Parses the relevant fields of a line of `ip -N -o monitor link address route neigh`. */
+
+import type { Address, ForwardingEntry, Link, Neighbour, Route } from '@cluster/net-state'
+import { normaliseDestination } from '@cluster/net-state'
 import { routeProtocolName } from './parse-ip.ts'
-import type { Address, ForwardingEntry, Link, Neighbour, Route } from './state/network-state.ts'
-import { normaliseDestination } from './state/prefix.ts'
 
 /** A link, address, route or neighbour that `ip monitor` reports as added, changed or deleted. */
 export type MonitorEvent = { readonly gone: boolean } & (

@@ -1,11 +1,8 @@
 /** A cache of the kernel's network state: the last full read, plus the commands that this process has applied since. */
 
+import type { NetworkCommand, NetworkState, OwnershipRules } from '@cluster/net-state'
+import { isInsideAnyPrefix, type Prefix, parsePrefixes, SimulatedNetworkStack } from '@cluster/net-state'
 import type { MonitorEvent } from './monitor-line.ts'
-import type { NetworkCommand } from './state/command.ts'
-import { SimulatedNetworkStack } from './state/model-network.ts'
-import type { NetworkState } from './state/network-state.ts'
-import type { OwnershipRules } from './state/ownership.ts'
-import { isInsideAnyPrefix, type Prefix, parsePrefixes } from './state/prefix.ts'
 
 /** Caches the kernel's network state, and decides whether an `ip monitor` event is a change by another program. */
 export class NetworkStateCache {

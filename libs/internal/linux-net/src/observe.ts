@@ -1,11 +1,10 @@
 /** Reads the whole network state. It uses short-lived processes, which cannot have stale interface indexes. */
 
+import type { NetworkState, RouteLookup } from '@cluster/net-state'
+import { isAddress } from '@cluster/net-state'
 import { LinuxNetError, networkReadError, permissionHint } from './errors.ts'
 import { parseAddressShow, parseFdbShow, parseNeighbourShow, parseRouteGet, parseRouteShow } from './parse-ip.ts'
 import { type ProgramExecOptions, type RunProgramOptions, runProgram } from './run-program.ts'
-import type { RouteLookup } from './state/kernel.ts'
-import type { NetworkState } from './state/network-state.ts'
-import { isAddress } from './state/prefix.ts'
 
 export type ObserveOptions = {
   /** Also read the IPv6 routes. */

@@ -1,7 +1,18 @@
 /** The {@link Kernel} of this machine, through `ip`, `bridge`, and `nft` or `iptables`. */
 
-import { createHandle, type Handle } from '@cluster/prelude'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import type {
+  CommandFailure,
+  FirewallBackend,
+  Kernel,
+  KernelChange,
+  KernelPacketFilter,
+  NetworkCommand,
+  NetworkState,
+  OwnershipRules,
+  PacketDrops,
+} from '@cluster/net-state'
+import { KernelChangeCoalescer, planOwnedObjectRemoval } from '@cluster/net-state'
+import { createHandle, createSerialQueue, type Handle } from '@cluster/prelude'
 import { IpBatchRunner } from './batches.ts'
 import { HostPacketFilter } from './kernel-filter.ts'
 import { startIpMonitor } from './monitor.ts'
@@ -9,13 +20,6 @@ import { parseMonitorLine } from './monitor-line.ts'
 import { NetworkStateCache } from './network-state-cache.ts'
 import { observeNetwork } from './observe.ts'
 import type { ProgramExecOptions } from './run-program.ts'
-import type { NetworkCommand } from './state/command.ts'
-import { planOwnedObjectRemoval } from './state/diff.ts'
-import type { FirewallBackend } from './state/filter.ts'
-import type { CommandFailure, Kernel, KernelChange, KernelPacketFilter, PacketDrops } from './state/kernel.ts'
-import type { NetworkState } from './state/network-state.ts'
-import type { OwnershipRules } from './state/ownership.ts'
-import { KernelChangeCoalescer } from './state/pending-change.ts'
 import { samplePacketDrops } from './watch-drops.ts'
 
 /** The options of `openIprouteAdapter`. */

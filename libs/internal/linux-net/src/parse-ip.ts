@@ -2,11 +2,19 @@
  * Parses the output of `ip -N -json` and `bridge -json`, as of iproute2 6.1. Unused fields are ignored. Unexpected
  * output is an error, because acting on a partial state is unsafe.
  */
+
+import type {
+  ForwardingEntry,
+  Link,
+  Neighbour,
+  NetworkState,
+  Route,
+  RouteLookup,
+  VxlanOptions,
+} from '@cluster/net-state'
+import { normaliseDestination } from '@cluster/net-state'
 import * as v from 'valibot'
 import { networkReadError } from './errors.ts'
-import type { RouteLookup } from './state/kernel.ts'
-import type { ForwardingEntry, Link, Neighbour, NetworkState, Route, VxlanOptions } from './state/network-state.ts'
-import { normaliseDestination } from './state/prefix.ts'
 
 /** An optional string. `ip` prints some fields as a number for some device types; such a value counts as absent. */
 const text = v.fallback(v.optional(v.string()), undefined)

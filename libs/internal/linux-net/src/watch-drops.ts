@@ -1,6 +1,6 @@
+import type { PacketDrops } from '@cluster/net-state'
 import { ignoreErrorCodes, networkReadError } from './errors.ts'
 import { type ProgramExecOptions, runProgram } from './run-program.ts'
-import type { PacketDrops } from './state/kernel.ts'
 
 /** The interval between the two readings of the kernel's drop counters. */
 const watchMs = 1000

@@ -1,17 +1,18 @@
 /** What whoever is written against the port may rely on: the kernel in memory and the real one keep to it alike. */
 
-import { createModelKernel } from '@cluster/testing/model-kernel'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { openIprouteAdapter } from '../src/index.ts'
-import { iprouteProgramFor, renderIpBatchLine } from '../src/state/command.ts'
 import {
   diffNetworkState,
   emptyNetworkState,
+  iprouteProgramFor,
   type Kernel,
   type NetworkCommand,
   type NetworkState,
   type OwnershipRules,
-} from '../src/state/index.ts'
+  renderIpBatchLine,
+} from '@cluster/net-state'
+import { createModelKernel } from '@cluster/testing/model-kernel'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { openIprouteAdapter } from '../src/index.ts'
 import { type NetworkMachine, obstacle, openNetworkMachine, testClock } from './network-machine.ts'
 
 const reason = obstacle()

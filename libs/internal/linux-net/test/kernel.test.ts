@@ -1,9 +1,6 @@
 /** The real kernel, in network namespaces of the test's own. */
 import { execFileSync } from 'node:child_process'
-import type { Clock } from '@cluster/prelude'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { findExternalInterface, openIprouteAdapter } from '../src/index.ts'
-import type { FirewallBackend } from '../src/state/filter.ts'
+import type { FirewallBackend } from '@cluster/net-state'
 import {
   diffNetworkState,
   emptyNetworkState,
@@ -11,7 +8,10 @@ import {
   type NetworkCommand,
   type NetworkState,
   type OwnershipRules,
-} from '../src/state/index.ts'
+} from '@cluster/net-state'
+import type { Clock } from '@cluster/prelude'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { findExternalInterface, openIprouteAdapter } from '../src/index.ts'
 import { hasProgram, type NetworkMachine, obstacle, openNetworkMachine, testClock } from './network-machine.ts'
 import { makePacket } from './packets.ts'
 

@@ -1,4 +1,7 @@
 import { expectReadmeExample } from '@cluster/testing/support/readme-example'
 import { it } from 'vitest'
+import { hasProgram } from './network-machine.ts'
 
-it('the example in the README runs and prints what the README says', () => expectReadmeExample(import.meta.url))
+it.skipIf(!hasProgram('ip'))('the example in the README runs and prints what the README says', () =>
+  expectReadmeExample(import.meta.url),
+)

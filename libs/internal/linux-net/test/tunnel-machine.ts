@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { connect, createServer } from 'node:net'
-import type { UdpTunnel, UdpTunnelCounters, UdpTunnelOptions, UdpTunnelPeer } from '../src/state/udp-tunnel.ts'
+import type { UdpTunnel, UdpTunnelCounters, UdpTunnelOptions, UdpTunnelPeer } from '@cluster/net-state'
 import { openUdpTunnel } from '../src/udp-tunnel/open-udp-tunnel.ts'
 
 export type MachineRequest =

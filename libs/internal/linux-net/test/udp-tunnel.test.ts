@@ -4,8 +4,8 @@
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
+import type { UdpTunnelCounters } from '@cluster/net-state'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { UdpTunnelCounters } from '../src/state/udp-tunnel.ts'
 import { type Built, buildEntries } from './build-worker.ts'
 import { runIpBatch } from './network-machine.ts'
 import { makePacket } from './packets.ts'
@@ -94,7 +94,7 @@ describe.skipIf(obstacle !== undefined)(`two machines${obstacle === undefined ? 
     inside(space, 'sh', '-ec', `for _ in 1 2 3; do ping -n -c 1 -W 60 ${more.join(' ')} ${to}; done`)
 
   beforeAll(async () => {
-    built = await buildEntries({ worker: '../src/udp-tunnel/worker.ts', machine: './tunnel-machine.ts' })
+    built = await buildEntries({ worker: './tunnel-worker.ts', machine: './tunnel-machine.ts' })
     for (const space of spaces) {
       run('ip', 'netns', 'add', `${prefix}${space}`)
       ip(space, 'link set lo up')

@@ -1,7 +1,6 @@
 /** What a plan knows: the operator's request, the machine, and the answers to the plan's questions. */
 import type { Result } from '@cluster/prelude'
-import type { ClusterBackup, JoinCheck, JoinToken } from '@cluster/trust'
-import type { JoinPreview } from '@cluster/trust/internal'
+import type { ClusterBackup, JoinCheck, JoinPreview, JoinToken } from '@cluster/trust'
 import type { Settings } from './fleet-conf.ts'
 import type { Refusal } from './refusal.ts'
 

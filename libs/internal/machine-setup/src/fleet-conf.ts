@@ -1,8 +1,7 @@
 /**
  * Reads and edits the text of fleet.conf, and preserves its other lines.
- * @packageDocumentation
  */
-import { parseConfigFile } from '@cluster/daemon/flags'
+import { parseConfigFile } from '@cluster/daemon'
 
 /** Values of fleet.conf by key. In a change, `undefined` removes the key. */
 export type Settings = Readonly<Record<string, string | undefined>>

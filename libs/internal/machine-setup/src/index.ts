@@ -3,8 +3,25 @@
  * steps or a refusal. `prepareSetup` observes and plans without changing anything, and `executeSetup` runs the steps.
  * @packageDocumentation
  */
+
+export { checkHost } from './doctor/check-host.ts'
+export type { HostCheckResult, HostProbe, HostProblemKind } from './doctor/host-probe.ts'
 export type { SetupRequest } from './facts.ts'
+export { parseFleetConf, parseSettings, type Settings, withSettings } from './fleet-conf.ts'
 export type { SetupHost } from './host.ts'
+export {
+  asidePath,
+  defaultFirstPort,
+  defaultPaths,
+  filesBesideStore,
+  kvdDataDirectory,
+  memberUrls,
+  portsFrom,
+  type StoreRequest,
+  trustFiles,
+  urlPrefixAt,
+  urlsIn,
+} from './layout.ts'
 export {
   type Confirmation,
   describeConfirmation,
@@ -22,5 +39,6 @@ export {
 } from './refusal.ts'
 export { describeStep, type Step } from './step.ts'
 export { executeSetup, type SetupResult } from './system/execute.ts'
+export { createLocalHostProbe, type LocalProbeOptions } from './system/local-probe.ts'
 export { type NameSetupHost, type NameSetupResult, setUpNames, undoNames } from './system/name-server.ts'
 export { type PreparedSetup, prepareSetup } from './system/observe.ts'

@@ -1,10 +1,9 @@
 /**
  * The files and ports of a machine in a cluster, on which fleetd and the set-up procedures must agree. The certificates
  * in `trust_dir`, and the order of a member's ports, belong to `@cluster/trust`.
- * @packageDocumentation
  */
-import { joinHostPort } from '@cluster/prelude/internal'
-import { type MemberPort, memberPorts } from '@cluster/trust/internal/ports'
+import { joinHostPort } from '@cluster/prelude'
+import { type MemberPort, memberPorts } from '@cluster/trust'
 
 /**
  * What the next start of fleetd does with its store, once: `bootstrap` founds a cluster, `force` goes on without the other

@@ -1,6 +1,6 @@
 /** Why a procedure does not run, and the sentences for it. */
-import { describeHostAddressRefusal, type HostAddressRefusal } from '@cluster/daemon/system'
-import { newMachineIdCommand } from '@cluster/fleet-api/internal'
+import { describeHostAddressRefusal, type HostAddressRefusal } from '@cluster/daemon'
+import { newMachineIdCommand } from '@cluster/fleet-api'
 import { ClusterError } from '@cluster/prelude'
 import { match } from 'ts-pattern'
 import { kvdDataDirectory } from './layout.ts'

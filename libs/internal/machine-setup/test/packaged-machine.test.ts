@@ -4,7 +4,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { readTlsFiles, serve } from '@cluster/http'
 import { executeSetup, prepareSetup, type SetupHost, type SetupRequest } from '@cluster/machine-setup'
-import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { resolveTrustDirectoryPaths } from '@cluster/trust'
 import { expect, it, onTestFinished } from 'vitest'
 
 async function createMachine() {

@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os'
 import { describeRefusal, describeStep, prepareSetup } from '@cluster/machine-setup'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 
 const home = `${tmpdir()}/machine-setup-example`
 const host = {

@@ -5,16 +5,14 @@
  */
 import { portableLatin1Codec } from './latin1.ts'
 
-declare const characters: unique symbol
-
 /**
  * A string whose characters are bytes. `byteStringOf` converts Unicode text to it. The compiler rejects a `Text` in its
  * place; a plain `string` passes for either.
  */
-export type ByteString = string & { readonly [characters]?: 'bytes' }
+export type ByteString = string & { readonly '~characters'?: 'bytes' }
 
 /** A Unicode string. Use this type where it could be confused with a `ByteString`. */
-export type Text = string & { readonly [characters]?: 'text' }
+export type Text = string & { readonly '~characters'?: 'text' }
 
 /** The UTF-8 bytes of a text, as a byte string. */
 export function byteStringOf(text: Text): ByteString {

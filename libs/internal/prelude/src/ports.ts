@@ -1,7 +1,7 @@
 /** The ports that are injected into libraries: time, randomness, logs and metrics. */
 
 /**
- * A source of time. `systemClock` of `@cluster/prelude/system` is the real one; `@cluster/testing` has a manual one.
+ * A source of time. `systemClock` is the real one; `@cluster/testing` has a manual one.
  */
 export type Clock = {
   /** Wall time in milliseconds since the Unix epoch. May jump. */

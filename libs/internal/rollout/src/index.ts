@@ -3,12 +3,31 @@
  * the state of a cluster gives the next steps within each group's budget.
  * @packageDocumentation
  */
-export type { Application, ApplicationState, RevisionRecord, StoredApplication, UpdateFailure } from './application.ts'
-export { unavailableLimit } from './budget.ts'
+
+export {
+  type Application,
+  type ApplicationState,
+  applicationSchema,
+  automaticRollbackTarget,
+  countSchema,
+  isUpdating,
+  type RevisionRecord,
+  retainedRevisions,
+  type StoredApplication,
+  type UpdateFailure,
+} from './application.ts'
+export { fitsBudget, unavailableLimit } from './budget.ts'
 export type { KnownMachine } from './build/architecture.ts'
+export { shownPath } from './build/archive.ts'
+export { readShareable } from './build/blob-collector.ts'
 export { type BuiltRevision, buildRevision, type RevisionSource } from './build/build-revision.ts'
-export { digestChunks, type LargeFile } from './build/large-file.ts'
-export type { SourceProblem } from './build/problem.ts'
+export { encodeRevision, sha256Hex } from './build/encoding.ts'
+export { attributesOf, walkShippedPath } from './build/file-sets.ts'
+export { digestChunks, type LargeFile, streamOfContent } from './build/large-file.ts'
+export { isResolvedByApply } from './build/lint-units.ts'
+export { blobPathOf, imageDirectoryOf, type OciDescriptor, ociConfigSchema, readOciLayout } from './build/oci-layout.ts'
+export { errorAt, type SourceProblem, warningAt } from './build/problem.ts'
+export { findHiddenUnitDirectory, readUnitSources } from './build/read-units.ts'
 export {
   createSourceTree,
   type FileContent,
@@ -17,31 +36,111 @@ export {
   type FileStream,
   type SourceEntry,
   type SourceTree,
+  walkTree,
 } from './build/source-tree.ts'
+export { expandUnitPath } from './build/unit-paths.ts'
 export {
   type ApplyOptions,
   commitProposal,
+  historyLength,
+  isGoodDataTakenOver,
+  missingSecretRefusals,
+  newestNumber,
   type Proposal,
+  promoteApplication,
   proposeApply,
   proposeRollback,
   proposeScale,
+  proposeSecretChange,
+  rollbackTarget,
+  wantedRevision,
+  withGivenSecrets,
 } from './commit.ts'
-export { isBackupUnit } from './data/backup-set.ts'
-export { describeRevisionCause, describeStepCause, type RevisionCause, type StepCause } from './facts/cause.ts'
-export { describeInstanceFailure, type InstanceFailure } from './facts/failure.ts'
-export type { RebootEvent } from './facts/reboot-event.ts'
-export { describeRefusal, type Refusal, type RefusalPlace, type RefusalText } from './facts/refusal.ts'
-export { type Blocker, describeWait, type StepWait, type Wait } from './facts/wait.ts'
 export {
+  type BackupRecord,
+  backupRecordSchema,
+  type DataReport,
+  dataCopySchema,
+  dataReportSchema,
+  destroyingRefusal,
+  isPausedOn,
+  isTransferring,
+  knowsRepository,
+  type Transfer,
+  taskMachineOf,
+  transferPhases,
+} from './data/backup-record.ts'
+export { type BackedUpPlace, type BackupSet, backupSecretName, isBackupUnit, readBackupSet } from './data/backup-set.ts'
+export {
+  type BackupOrders,
+  type BackupResult,
+  backupResultSchema,
+  type DataFailure,
+  type DataTask,
+  type DataTaskResult,
+  dataFailureSchema,
+  listedSnapshotsMax,
+  type Snapshot,
+  snapshotSchema,
+  taskResultSchema,
+} from './data/data-job.ts'
+export {
+  type BackupObservation,
+  hasWayBack,
+  isUntouched,
+  planBackupRecord,
+  transferDeadlineMs,
+  withFailedTransfer,
+} from './data/plan-backup.ts'
+export { isEligibleMachine } from './eligibility.ts'
+export {
+  describeRevisionCause,
+  describeStepCause,
+  type RevisionCause,
+  revisionCauseSchema,
+  type StepCause,
+  secretsOfCause,
+  stepCauseSchema,
+} from './facts/cause.ts'
+export { fact, factKey, factUnion, type Stored } from './facts/fact.ts'
+export {
+  describeInstanceFailure,
+  type InstanceFailure,
+  instanceFailureSchema,
+  quoteLengthMax,
+} from './facts/failure.ts'
+export { type RebootEvent, rebootFacts } from './facts/reboot-event.ts'
+export {
+  describeRefusal,
+  downgradeCommand,
+  type Refusal,
+  type RefusalPlace,
+  type RefusalText,
+  refusalFacts,
+} from './facts/refusal.ts'
+export { type Blocker, describeWait, type StepWait, stepWaitSchema, type Wait, waitSchema } from './facts/wait.ts'
+export { findDowngrades, keptAfterFailure, withKeptGroups } from './kept-groups.ts'
+export { mayGatherAdditions, onlyAdds } from './name-growth.ts'
+export {
+  declaredPorts,
+  findNameConflict,
+  hasName,
+  hostLabel,
   type InstanceReport,
+  joinName,
   type NamedUnit,
   type NameInstance,
   type NameMachine,
   type NameRecord,
+  nameOfUnit,
+  nameRecordSchema,
   planName,
   servesName,
+  splitName,
 } from './names.ts'
 export {
+  changedSources,
+  foreignUnitRefusals,
   type GroupPlan,
   type InstancePlan,
   isInstanceAffected,
@@ -49,17 +148,51 @@ export {
   type PlanCluster,
   planProposal,
   type SourceChange,
+  sharedResourceRefusals,
+  unitsThatRestart,
 } from './plan.ts'
 export type { Observation, ObservedMachine, Problem, Run, StoredUnit, UnitText } from './planner/observation.ts'
-export { planApplication } from './planner/plan-application.ts'
+export { activeRecords, planApplication } from './planner/plan-application.ts'
 export { planGroup } from './planner/plan-group.ts'
 export type { Decision, Round, Timers, Write } from './planner/round.ts'
 export { planReboots, type RebootObservation, type RebootWrite } from './reboot/plan-reboots.ts'
-export type { RebootRequest, RebootSlot, RebootSlots } from './reboot/reboot.ts'
-export type { ObservedStoreMember } from './reboot/store-health.ts'
-export { parseRebootWindow, type RebootWindow } from './reboot/window.ts'
-export type { FileEntry, Revision, RevisionGroup } from './revision.ts'
-export { groupInstances, revisionInstances } from './revision-instances.ts'
-export type { SecretVersions } from './secret-binding.ts'
-export type { GroupSteps, Step, StepRequest } from './steps.ts'
-export { groupOf } from './steps.ts'
+export {
+  isSlotOf,
+  type RebootRequest,
+  type RebootSlot,
+  type RebootSlots,
+  rebootQueue,
+  rebootSlotStates,
+  rebootSources,
+} from './reboot/reboot.ts'
+export { type ObservedStoreMember, storeObjection } from './reboot/store-health.ts'
+export { currentOrNextWindow, parseRebootWindow, type RebootWindow } from './reboot/window.ts'
+export { createPredecessorFinder, homeUnitOf, isHomeUnit } from './renames.ts'
+export {
+  type FileEntry,
+  type FileSet,
+  fileSetDirectory,
+  isLargeFile,
+  type LargeFileEntry,
+  type Revision,
+  type RevisionGroup,
+  revisionLimits,
+} from './revision.ts'
+export {
+  groupInstances,
+  instanceName,
+  replicaCount,
+  revisionInstances,
+  tiedGroups,
+  wantedRecord,
+} from './revision-instances.ts'
+export { bindSecrets, mayNeedSecrets, revisionSecrets, type SecretVersions, secretSetOf } from './secret-binding.ts'
+export {
+  type GroupSteps,
+  groupOf,
+  groupStepsSchema,
+  rebalanceCause,
+  type Step,
+  type StepRequest,
+  stepRequestSchema,
+} from './steps.ts'

@@ -3,7 +3,7 @@
  * planning reads the stored instances too: without data, they stay as they are. The loss of a machine is weak evidence,
  * because its units outlive its fleetd. So it removes an instance only if clients have another one to go to.
  */
-import { groupBy, ipAddressScope } from '@cluster/prelude/internal'
+import { groupBy, ipAddressScope } from '@cluster/prelude'
 import { readFleetSettings, type UnitOption, type UnitPort } from '@cluster/unit-file'
 import { isInAutomaticPortRange, parseFleetName } from '@cluster/unit-file/internal'
 import * as v from 'valibot'

@@ -1,5 +1,5 @@
 /** The units that a revision asks for, and the revision that an application asks for. */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { readOptionsOrEmpty, triggeredUnitName } from '@cluster/unit-file'
 import { listedUnits } from '@cluster/unit-file/internal'
 import type { Application, RevisionRecord } from './application.ts'

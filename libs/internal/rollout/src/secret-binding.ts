@@ -2,7 +2,7 @@
  * Binds the texts of a revision to versions of secrets. A new value is then a new text: it rolls like any change, and
  * only for the units that name it. Binding replaces an earlier binding.
  */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import {
   isLoginSecret,
   readFleetSettings,

@@ -3,7 +3,7 @@
  * unit's version decides what it does: `bad` never gets ready, `dies` is given up by systemd, `unfetchable` is not loaded,
  * and `skipped` has a condition that is not met, except on the machine that ends its name.
  */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { unitFromText } from '@cluster/scheduler'
 import type { RevisionCause } from '../src/facts/cause.ts'
 import {

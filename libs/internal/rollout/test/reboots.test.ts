@@ -1,8 +1,7 @@
 /** The window and the rule for the store. The state machine runs on the real engine in libs/internal/fleet/test/reboots*.test.ts. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { parseRebootWindow, type RebootWindow } from '../src/index.ts'
-import { currentOrNextWindow } from '../src/internal.ts'
+import { currentOrNextWindow, parseRebootWindow, type RebootWindow } from '../src/index.ts'
 import { storeObjection } from '../src/reboot/store-health.ts'
 
 const hourMs = 3_600_000

@@ -1,7 +1,7 @@
 /** Best-effort reads, for files and processes that may vanish or belong to another user. */
 
 import { accessSync, constants, readFileSync, statSync } from 'node:fs'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import * as v from 'valibot'
 
 /** The text of a file; empty if it cannot be read. */

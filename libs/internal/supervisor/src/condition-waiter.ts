@@ -1,5 +1,5 @@
 /** Lets callers wait until a predicate is true. Each call of `wake` evaluates it again, like a condition variable. */
-import { timerMsMax } from '@cluster/prelude/system'
+import { timerMsMax } from '@cluster/prelude'
 
 export function createPredicateWaiter() {
   const waiters = new Set<() => void>()

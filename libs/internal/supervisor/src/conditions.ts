@@ -1,9 +1,9 @@
 /** `Condition…=` and `Assert…=` about paths, checked on the disk when a unit starts. @see systemd.unit(5) */
 
 import { existsSync, lstatSync, readdirSync, statSync } from 'node:fs'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import type { UnitCondition } from '@cluster/unit-file'
-import { describeCondition } from '@cluster/unit-manager/internal'
+import { describeCondition } from '@cluster/unit-manager'
 import { isExecutable } from './best-effort.ts'
 
 /** The first condition that prevents the start, in unit file syntax; undefined if the unit may start. */

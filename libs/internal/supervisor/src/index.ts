@@ -6,11 +6,17 @@
  * @packageDocumentation
  */
 
+export { processFileSetsDirectory } from './file-sets.ts'
 export type { HostIdentity } from './host-specifiers.ts'
+export { readUnitDescription } from './process-description.ts'
 export { type ProcessJournalQuery, readProcessJournal } from './process-journal.ts'
+export { createProcessStreamPorts } from './process-streams.ts'
 export {
   createProcessUnitManager,
   endProcessSupervisor,
   type ProcessUnitManager,
   type ProcessUnitManagerOptions,
 } from './process-unit-manager.ts'
+export { runSupervisorProgram } from './program.ts'
+export { removeSecrets as removeProcessSecrets } from './saved-state.ts'
+export { processSecretSetsDirectory } from './secret-sets.ts'

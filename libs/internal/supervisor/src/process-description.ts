@@ -1,8 +1,8 @@
 /** Reads a unit's `Description=` for status output. */
 
 import { join } from 'node:path'
-import { tryOrUndefined } from '@cluster/prelude/internal'
-import { requireManageableName } from '@cluster/unit-manager/internal'
+import { tryOrUndefined } from '@cluster/prelude'
+import { requireManageableName } from '@cluster/unit-manager'
 import { readSpecifiers } from './host-specifiers.ts'
 import { readUnits } from './read-units.ts'
 import { readSettings } from './settings-file.ts'

@@ -7,8 +7,7 @@ import { closeSync, fstatSync, openSync, readdirSync, renameSync, rmSync, statSy
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
-import { type JournalEntry, SystemdError } from '@cluster/unit-manager'
-import { requireManageableName } from '@cluster/unit-manager/internal'
+import { type JournalEntry, requireManageableName, SystemdError } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import { tryParseJson } from './best-effort.ts'
 

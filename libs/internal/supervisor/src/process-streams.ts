@@ -1,8 +1,7 @@
 /** What a machine without systemd serves on streams: the logs of its units, and what their processes use. */
 
 import { cpus, freemem, totalmem } from 'node:os'
-import { createChannel } from '@cluster/prelude/internal'
-import { allowManyListeners } from '@cluster/prelude/system'
+import { allowManyListeners, createChannel } from '@cluster/prelude'
 import {
   type JournalEntry,
   type JournalScan,

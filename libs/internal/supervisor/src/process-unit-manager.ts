@@ -10,24 +10,28 @@ import { connect as connectSocket, type Socket } from 'node:net'
 import { join, resolve as resolvePath } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ensureDirectory } from '@cluster/fs'
-import { backoffMs, type Clock, createHandle, type Logger, silentLogger } from '@cluster/prelude'
-import { tryOrUndefined } from '@cluster/prelude/internal'
-import { systemClock } from '@cluster/prelude/system'
+import {
+  backoffMs,
+  type Clock,
+  createHandle,
+  type Logger,
+  silentLogger,
+  systemClock,
+  tryOrUndefined,
+} from '@cluster/prelude'
 import { imageRemovalCommand, secretSetsDirectory } from '@cluster/unit-file/internal'
 import {
+  createUnitChangeEmitter,
+  hasConfiningFile,
   type JobKind,
   type JournalEntry,
+  lastLogLines,
   type ProbingUnitManager,
+  pullMissingImage,
+  requireManageableName,
   SystemdError,
   type SystemdErrorCode,
 } from '@cluster/unit-manager'
-import {
-  createUnitChangeEmitter,
-  lastLogLines,
-  pullMissingImage,
-  requireManageableName,
-} from '@cluster/unit-manager/internal'
-import { hasConfiningFile } from '@cluster/unit-manager/internal/confining-files'
 import { withLocalPaths } from './file-sets.ts'
 import type { HostIdentity } from './host-specifiers.ts'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
@@ -53,8 +57,8 @@ export type ProcessUnitManagerOptions = {
   /** The directory for unit files, state, logs and the supervisor's socket. It is created with mode 0700. */
   readonly directory: string
   /**
-   * Program and arguments that run `@cluster/supervisor/program`; the directory is appended. Default: Node.js with the
-   * `program.js` of this package, which a bundled program has to ship beside itself.
+   * Program and arguments that call `runSupervisorProgram`; the directory is appended. Default: Node.js with the
+   * `program.js` beside the bundle.
    */
   readonly supervisorCommand?: SupervisorCommand | undefined
   /** Default: nothing is logged. */

@@ -2,10 +2,10 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import { createUnitTree, loadUnit, type SpecifierContext, type UnitTreeEntry } from '@cluster/unit-file'
 import { decodeBytes, indexUnitFiles } from '@cluster/unit-file/internal'
-import { readUnitDefinition, type UnitDefinition } from '@cluster/unit-manager/internal'
+import { readUnitDefinition, type UnitDefinition } from '@cluster/unit-manager'
 import { withLocalSets } from './file-sets.ts'
 import { supervisorAccount } from './service/accounts.ts'
 import { checkUnitOptionSupport } from './supported-options.ts'

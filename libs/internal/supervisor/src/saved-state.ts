@@ -6,7 +6,7 @@
 import { lstatSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import * as v from 'valibot'
 import { readTextOrEmpty, tryParseJson } from './best-effort.ts'
 import { processCredentialsDirectory, processSecretSetsDirectory } from './secret-sets.ts'

@@ -3,8 +3,13 @@
 import { join } from 'node:path'
 import type { Logger } from '@cluster/prelude'
 import type { Environment } from '@cluster/unit-file/internal'
-import { classifyActiveState, hasEnded, type UnitExit } from '@cluster/unit-manager'
-import { isTerminationSignal, type ServiceDefinition } from '@cluster/unit-manager/internal'
+import {
+  classifyActiveState,
+  hasEnded,
+  isTerminationSignal,
+  type ServiceDefinition,
+  type UnitExit,
+} from '@cluster/unit-manager'
 import { unitRuntimeDirectory } from './saved-state.ts'
 import { removeRuntimeDirectories } from './service/directories.ts'
 import { runExecProbe } from './service/exec-probe.ts'

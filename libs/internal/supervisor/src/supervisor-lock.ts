@@ -1,7 +1,7 @@
 /** Allows one supervisor per directory. The lock also records the supervisor's protocol version. */
 
 import { type DirectoryLock, lockDirectory, readLockHolder } from '@cluster/fs'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import { SystemdError } from '@cluster/unit-manager'
 import type { ProcessIdentity } from './service/process-table.ts'
 import { protocolVersion } from './wire.ts'

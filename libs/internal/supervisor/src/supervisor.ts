@@ -8,9 +8,16 @@ import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import type { Logger, Random } from '@cluster/prelude'
 import { readAtMostOneFromText } from '@cluster/unit-file/internal'
-import { hasEnded, type JobKind, type LoadableUnit, SystemdError, type UnitRuntimeState } from '@cluster/unit-manager'
-import { requireManageableName, unitReloadError } from '@cluster/unit-manager/internal'
-import { openUnitDirectory } from '@cluster/unit-manager/internal/unit-directory'
+import {
+  hasEnded,
+  type JobKind,
+  type LoadableUnit,
+  openUnitDirectory,
+  requireManageableName,
+  SystemdError,
+  type UnitRuntimeState,
+  unitReloadError,
+} from '@cluster/unit-manager'
 import { readBaseEnvironment } from './base-environment.ts'
 import { validateUnitForLoad } from './check-load.ts'
 import { createPredicateWaiter } from './condition-waiter.ts'

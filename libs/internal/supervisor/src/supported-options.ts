@@ -1,6 +1,6 @@
 /** What the supervisor does with each option of a unit: it supports it, ignores it with a warning, or refuses the unit. */
 import { knownOption, parseBoolean, parseTimeSpan, readSections } from '@cluster/unit-file/internal'
-import { unitTypeOf } from '@cluster/unit-manager/internal'
+import { unitTypeOf } from '@cluster/unit-manager'
 
 /** The user that the supervisor runs as. */
 export type SupervisorAccount = {

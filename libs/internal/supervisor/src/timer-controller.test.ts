@@ -1,4 +1,4 @@
-import { noDependencies } from '@cluster/unit-manager/internal'
+import { noDependencies } from '@cluster/unit-manager'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { initialSavedState } from './saved-state.ts'
 import { createTimerController } from './timer-controller.ts'

@@ -1,8 +1,8 @@
 /** A running timer: waits until it elapses, then starts its unit. */
 
 import type { Random } from '@cluster/prelude'
-import { messageOf } from '@cluster/prelude/internal'
-import { hasKnownTimeZone, nextCalendarTime, nextElapse, type UnitDefinition } from '@cluster/unit-manager/internal'
+import { messageOf } from '@cluster/prelude'
+import { hasKnownTimeZone, nextCalendarTime, nextElapse, type UnitDefinition } from '@cluster/unit-manager'
 import { initialSavedState, type SavedUnitState } from './saved-state.ts'
 import { msSinceBoot, newInvocationId, type UnitController, type UnitControllerDeps } from './unit-controller.ts'
 

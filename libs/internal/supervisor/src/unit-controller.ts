@@ -1,7 +1,6 @@
 /** The interface that the supervisor uses for the type-specific part of a unit: a service, a timer or a target. */
 import { randomBytes } from 'node:crypto'
-import type { UnitRuntimeState } from '@cluster/unit-manager'
-import type { ActiveStateChange, UnitDefinition } from '@cluster/unit-manager/internal'
+import type { ActiveStateChange, UnitDefinition, UnitRuntimeState } from '@cluster/unit-manager'
 import type { SavedUnitState } from './saved-state.ts'
 import type { UnitLog } from './unit-log.ts'
 

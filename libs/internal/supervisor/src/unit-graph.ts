@@ -1,5 +1,5 @@
 /** Builds the dependency graph of a supervisor's units, including the reverse dependencies from `[Install]`. */
-import { noDependencies, type UnitDefinition, type UnitGraph } from '@cluster/unit-manager/internal'
+import { noDependencies, type UnitDefinition, type UnitGraph } from '@cluster/unit-manager'
 
 /** @param definitions of all units; `undefined` for one that does not load */
 export function buildUnitGraph(definitions: ReadonlyMap<string, UnitDefinition | undefined>): UnitGraph {

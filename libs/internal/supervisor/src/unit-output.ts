@@ -12,7 +12,7 @@ import { dirname } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
 import { promisify } from 'node:util'
 import { ensureDirectory } from '@cluster/fs'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import { SystemdError } from '@cluster/unit-manager'
 import { lineBytesMax } from './process-journal.ts'
 

@@ -5,22 +5,22 @@
 
 import { execFile } from 'node:child_process'
 import type { Logger, Random } from '@cluster/prelude'
-import { tryOrUndefined } from '@cluster/prelude/internal'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock, tryOrUndefined } from '@cluster/prelude'
 import type { Environment } from '@cluster/unit-file/internal'
-import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import {
   type ActiveStateChange,
   createFencer,
   createJobQueue,
   type Fencer,
+  hasEnded,
   type JobQueue,
   triggerNotLoadedMessage,
   trustedClient,
   type UnitDefinition,
   type UnitGraph,
+  type UnitRuntimeState,
   unitTypeOf,
-} from '@cluster/unit-manager/internal'
+} from '@cluster/unit-manager'
 import { unitRefusedError } from './check-load.ts'
 import { unmetCondition } from './conditions.ts'
 import type { UnitLoadResult } from './read-units.ts'

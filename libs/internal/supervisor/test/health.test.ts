@@ -1,7 +1,7 @@
 /** Ports, the drain and `HealthCheck=exec` of units that run as plain processes. */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 import { loadableUnit } from '@cluster/unit-manager'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { readProcess } from '../src/service/process-table.ts'

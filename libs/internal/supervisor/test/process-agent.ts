@@ -1,7 +1,6 @@
 /** An agent to be killed: opens the manager of a directory, runs one unit, says its main PID, and waits. */
 
-import { silentLogger } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { silentLogger, systemClock } from '@cluster/prelude'
 import { loadableUnit } from '@cluster/unit-manager'
 import { createProcessUnitManager } from '../src/process-unit-manager.ts'
 

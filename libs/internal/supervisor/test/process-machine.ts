@@ -2,8 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { silentLogger } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { silentLogger, systemClock } from '@cluster/prelude'
 import { build } from 'esbuild'
 import {
   createProcessUnitManager,
@@ -26,7 +25,7 @@ export async function createProcessWorld(): Promise<ProcessWorld> {
   const script = join(root, 'process-supervisor.mjs')
   // Node 20 does not run TypeScript
   await build({
-    entryPoints: [new URL('../src/program.ts', import.meta.url).pathname],
+    entryPoints: [new URL('program.ts', import.meta.url).pathname],
     outfile: script,
     bundle: true,
     platform: 'node',

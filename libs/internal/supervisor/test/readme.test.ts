@@ -13,7 +13,7 @@ it('the example in the README runs as a bundled program and prints what the READ
   try {
     await writeFile(join(folder, 'package.json'), '{ "type": "module" }')
     await build({
-      entryPoints: { example: path('readme-example.ts'), program: path('../src/program.ts') },
+      entryPoints: { example: path('readme-example.ts'), program: path('program.ts') },
       outdir: folder,
       bundle: true,
       platform: 'node',

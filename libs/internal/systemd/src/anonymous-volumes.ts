@@ -3,9 +3,8 @@
  * covers, and `--rm` deletes it with the container. The engine is asked once after a start, and never while nothing starts.
  */
 import type { Clock, Result } from '@cluster/prelude'
-import { createSerialQueue } from '@cluster/prelude/internal'
-import type { UnitRuntimeState } from '@cluster/unit-manager'
-import type { UnitDirectoryEntry } from '@cluster/unit-manager/internal/unit-directory'
+import { createSerialQueue } from '@cluster/prelude'
+import type { UnitDirectoryEntry, UnitRuntimeState } from '@cluster/unit-manager'
 
 type FinderOptions = {
   /** Whether a file on this machine restricts the unit's rights. Root runs no program that a confined unit names. */

@@ -4,8 +4,7 @@
  */
 
 import { EventEmitter } from 'node:events'
-import { type Clock, isClusterError } from '@cluster/prelude'
-import { messageOf } from '@cluster/prelude/internal'
+import { type Clock, isClusterError, messageOf } from '@cluster/prelude'
 import { SystemdError } from '@cluster/unit-manager'
 import { DBusError, Message, MessageFlag, MessageType, sessionBus } from 'dbus-next'
 import { fromDbusErrorReply } from './bus-errors.ts'

@@ -1,5 +1,5 @@
 import { knownOptions } from '@cluster/unit-file/internal'
-import { readServiceOptions } from '@cluster/unit-manager/internal'
+import { readServiceOptions } from '@cluster/unit-manager'
 import { expect, it } from 'vitest'
 import { companionName, renderCompanion, requireSameSettings } from './companion-unit.ts'
 

@@ -7,32 +7,29 @@
 
 import { realpath } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { type Clock, createHandle, type Logger, silentLogger } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { type Clock, createHandle, type Logger, silentLogger, systemClock } from '@cluster/prelude'
 import { imageRemovalCommand } from '@cluster/unit-file/internal'
 import {
   type ContainerImage,
-  type JobKind,
-  type MachineUsage,
-  type OpenUnitSession,
-  type ProbingUnitManager,
-  SystemdError,
-  type TagResolution,
-  type UnitRuntimeState,
-} from '@cluster/unit-manager'
-import {
   confinedRestartRecordScript,
   createUnitChangeEmitter,
   defaultUnitsDirectory,
+  hasConfiningFile,
+  type JobKind,
+  type MachineUsage,
+  type OpenUnitSession,
+  openUnitDirectory,
   type PathState,
+  type ProbingUnitManager,
   pullMissingImage,
   requireManageableName,
   resolveImageTag,
+  SystemdError,
+  type TagResolution,
+  type UnitRuntimeState,
   unitNameTakenError,
   unitReloadError,
-} from '@cluster/unit-manager/internal'
-import { hasConfiningFile } from '@cluster/unit-manager/internal/confining-files'
-import { openUnitDirectory } from '@cluster/unit-manager/internal/unit-directory'
+} from '@cluster/unit-manager'
 import { createAnonymousVolumeFinder } from './anonymous-volumes.ts'
 import { noSuchUnitErrorName } from './bus-errors.ts'
 import { createExecProber } from './exec-probes.ts'

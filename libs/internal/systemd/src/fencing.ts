@@ -11,8 +11,13 @@ import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import type { Clock } from '@cluster/prelude'
 import type { AtMostOneSettings } from '@cluster/unit-file/internal'
-import { type FencingDeadline, SystemdError, type UnitRuntimeState } from '@cluster/unit-manager'
-import { appendedBlockMarker, trustedClient } from '@cluster/unit-manager/internal'
+import {
+  appendedBlockMarker,
+  type FencingDeadline,
+  SystemdError,
+  trustedClient,
+  type UnitRuntimeState,
+} from '@cluster/unit-manager'
 
 export type FencingGuards = ReturnType<typeof createFencingGuards>
 

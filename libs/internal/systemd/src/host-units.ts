@@ -7,8 +7,13 @@ import { basename, join, relative } from 'node:path'
 import { promisify } from 'node:util'
 import { ensureDirectoryAsync, writeFileAtomic } from '@cluster/fs'
 import { parseEnvAssignments } from '@cluster/unit-file/internal'
-import { type HostUnit, SystemdError } from '@cluster/unit-manager'
-import { type HostUnitFile, stripLocalUnitEdits, withContainerCleanup } from '@cluster/unit-manager/internal'
+import {
+  type HostUnit,
+  type HostUnitFile,
+  SystemdError,
+  stripLocalUnitEdits,
+  withContainerCleanup,
+} from '@cluster/unit-manager'
 import { findGeneratorSource } from './host-unit-files.ts'
 
 /** The administrator's unit directory. */

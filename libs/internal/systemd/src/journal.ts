@@ -1,9 +1,16 @@
 /** Reads and follows a unit's journal through `journalctl --output=json`. */
 
 import { execFile, spawn } from 'node:child_process'
-import { coalesceCalls, tryOrUndefined } from '@cluster/prelude/internal'
-import { type JournalEntry, type JournalScan, SystemdError } from '@cluster/unit-manager'
-import { isQuotable, lastLogLines, requireManageableName, searchLimits } from '@cluster/unit-manager/internal'
+import { coalesceCalls, tryOrUndefined } from '@cluster/prelude'
+import {
+  isQuotable,
+  type JournalEntry,
+  type JournalScan,
+  lastLogLines,
+  requireManageableName,
+  SystemdError,
+  searchLimits,
+} from '@cluster/unit-manager'
 import { wakeJournalFollowers } from './journal-wakeups.ts'
 import { journalLagMs, selectRun } from './run-entries.ts'
 

@@ -1,8 +1,7 @@
 /** Reads a service as systemd has loaded it, and finds the place for the link of its companion. */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { SystemdError } from '@cluster/unit-manager'
-import { readServiceOptions } from '@cluster/unit-manager/internal'
+import { readServiceOptions, SystemdError } from '@cluster/unit-manager'
 import { type CompanionPurpose, companionRefusal, type LoadedService } from './companion-unit.ts'
 import { unitObjectPath } from './object-path.ts'
 import { dbusArrayItems, propertiesInterface, systemdBusName, variantValue } from './systemd-bus.ts'

@@ -1,6 +1,6 @@
 /** Detects host units that have the same name as one of ours. */
 import { join } from 'node:path'
-import { unitNameTakenError } from '@cluster/unit-manager/internal'
+import { unitNameTakenError } from '@cluster/unit-manager'
 import { unitMaskedError } from './bus-errors.ts'
 import { findGeneratorSource, findHostUnitFile, isImplicitSlice, resolveSymlinks } from './host-unit-files.ts'
 import { isActiveWithoutUnitFile } from './systemd-bus.ts'

@@ -5,8 +5,8 @@
 
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import type { Clock, Logger } from '@cluster/prelude'
-import { tryOrUndefined } from '@cluster/prelude/internal'
-import { containerStopScript, restartPolicyRecordDirectory } from '@cluster/unit-manager/internal'
+import { tryOrUndefined } from '@cluster/prelude'
+import { containerStopScript, restartPolicyRecordDirectory } from '@cluster/unit-manager'
 import { type CommandRunner, runAsTransientUnit } from './run-as-unit.ts'
 
 export type OrphanedContainerOptions = {

@@ -1,7 +1,6 @@
 /** Tells which paths of this machine exist, for `CreateHostPath=`. */
 
-import { SystemdError } from '@cluster/unit-manager'
-import { type PathState, pathStates } from '@cluster/unit-manager/internal'
+import { type PathState, pathStates, SystemdError } from '@cluster/unit-manager'
 import { captureTransientUnit } from './run-as-unit.ts'
 
 const script =

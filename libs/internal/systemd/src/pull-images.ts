@@ -1,9 +1,9 @@
 /** Pulls a unit's container images when it is loaded, so that it starts fast later. Existing images are not updated. */
 
 import type { Logger } from '@cluster/prelude'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import { createSerialQueue } from '@cluster/prelude'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
-import { findUnitImages, pullMissingImage } from '@cluster/unit-manager/internal'
+import { findUnitImages, pullMissingImage } from '@cluster/unit-manager'
 import { type CommandRunner, runAsTransientUnit } from './run-as-unit.ts'
 
 /** Returns a function that queues the pulls of a unit. They run in the background, one at a time. */

@@ -1,6 +1,5 @@
 /** Reloads a service and waits for the end of systemd's job. */
-import { SystemdError } from '@cluster/unit-manager'
-import { unitReloadError } from '@cluster/unit-manager/internal'
+import { SystemdError, unitReloadError } from '@cluster/unit-manager'
 import type { BusSignal } from './bus.ts'
 import { managerInterface } from './systemd-bus.ts'
 import type { SystemdClient } from './systemd-client.ts'

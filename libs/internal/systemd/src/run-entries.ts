@@ -5,7 +5,7 @@
  * then. On a busy machine, that happened to 6 of 40 programs that printed an error and exited.
  */
 import type { JournalEntry } from '@cluster/unit-manager'
-import { searchLimits } from '@cluster/unit-manager/internal'
+import { searchLimits } from '@cluster/unit-manager'
 
 /** How long journald may lag behind a program. The lines of a run lie within this time of those that have its ID. */
 export const journalLagMs = 5000

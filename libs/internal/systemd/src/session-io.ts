@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import { Duplex, PassThrough, type Readable, type Writable } from 'node:stream'
-import { assert, createChannel } from '@cluster/prelude/internal'
+import { assert, createChannel } from '@cluster/prelude'
 import { SystemdError, type TerminalSize, type UnitSession } from '@cluster/unit-manager'
 import type { SessionFiles } from './session-unit.ts'
 

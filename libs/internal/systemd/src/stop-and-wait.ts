@@ -1,8 +1,8 @@
 /** Enqueues a stop job and waits until the unit is inactive or failed. */
 
 import type { Clock } from '@cluster/prelude'
+import type { UnitChangeEmitter } from '@cluster/unit-manager'
 import { hasEnded, SystemdError } from '@cluster/unit-manager'
-import type { UnitChangeEmitter } from '@cluster/unit-manager/internal'
 import type { UnitWatch } from './unit-watch.ts'
 
 export type StopOptions = {

@@ -1,12 +1,14 @@
 /** Reads the properties that explain a unit's state: its unmet condition, its failed command, the cause of a failed job. */
 
-import { classifyActiveState, hasEnded, type UnitExit } from '@cluster/unit-manager'
 import {
+  classifyActiveState,
   dependencyFailedMessage,
+  hasEnded,
   serviceAlreadyActiveMessage,
   triggerNotLoadedMessage,
+  type UnitExit,
   unitTypeOf,
-} from '@cluster/unit-manager/internal'
+} from '@cluster/unit-manager'
 import type { BusConnection } from './bus.ts'
 import { unitObjectPath, unitOfObjectPath } from './object-path.ts'
 import { dbusArrayItems, listUnits, readProperty, unitInterface } from './systemd-bus.ts'

@@ -4,8 +4,15 @@
  * @see org.freedesktop.systemd1(5)
  */
 
-import { classifyActiveState, hasEnded, type UnitExit, type UnitRuntimeState } from '@cluster/unit-manager'
-import { isImagePullCommand, isTerminationSignal, unitTypeOf } from '@cluster/unit-manager/internal'
+import {
+  classifyActiveState,
+  hasEnded,
+  isImagePullCommand,
+  isTerminationSignal,
+  type UnitExit,
+  type UnitRuntimeState,
+  unitTypeOf,
+} from '@cluster/unit-manager'
 import { dbusArrayItems } from './systemd-bus.ts'
 
 /** D-Bus properties by name. The Unit interface and the type's interface share one record; no names collide. */

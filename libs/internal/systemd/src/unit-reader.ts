@@ -1,9 +1,7 @@
 /** Reads the complete state of units from systemd: when they are first watched, and again after a daemon-reload. */
 
-import { isClusterError } from '@cluster/prelude'
-import { createSerialQueue, getOrCreate } from '@cluster/prelude/internal'
-import { classifyActiveState, hasEnded, type JobKind } from '@cluster/unit-manager'
-import { unitTypeOf } from '@cluster/unit-manager/internal'
+import { createSerialQueue, getOrCreate, isClusterError } from '@cluster/prelude'
+import { classifyActiveState, hasEnded, type JobKind, unitTypeOf } from '@cluster/unit-manager'
 import type { BusConnection } from './bus.ts'
 import { dbusArrayItems, type ListedUnit, listUnits, refUnit } from './systemd-bus.ts'
 import { createPropertyReader } from './unit-details.ts'

@@ -1,6 +1,5 @@
 /** The cached state of one unit, and how systemd's signals update it. */
-import { hasEnded, type UnitExit, type UnitJob, type UnitRuntimeState } from '@cluster/unit-manager'
-import { unitNameTakenError } from '@cluster/unit-manager/internal'
+import { hasEnded, type UnitExit, type UnitJob, type UnitRuntimeState, unitNameTakenError } from '@cluster/unit-manager'
 import type { BusConnection } from './bus.ts'
 import { unitInterface, variantValue } from './systemd-bus.ts'
 import {

@@ -7,8 +7,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { isClusterError, silentLogger } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { isClusterError, silentLogger, systemClock } from '@cluster/prelude'
 import { failingUnitFixtures, isRunning, waitForUnitState } from '@cluster/testing/contracts/unit-manager'
 import type {
   JournalEntry,

@@ -5,8 +5,7 @@
  * bus address (default the system bus).
  */
 
-import { describeError, type Logger } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { describeError, type Logger, systemClock } from '@cluster/prelude'
 import { contractCases } from '@cluster/testing/contracts/unit-manager'
 import { openDbusUnitManager } from '../src/dbus-unit-manager.ts'
 import { dbusCases } from './dbus-cases.ts'

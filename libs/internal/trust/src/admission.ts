@@ -3,7 +3,7 @@
  * existing ID only after the old machine was revoked or has expired, and only with a token that names that ID.
  */
 
-import { ipAddressScope } from '@cluster/prelude/internal'
+import { ipAddressScope } from '@cluster/prelude'
 import { TrustError } from './errors.ts'
 import { expiryOf } from './ledger.ts'
 import type { MachineRecord, TokenRecord } from './records.ts'

@@ -1,7 +1,6 @@
 /**
  * Encryption with age (https://age-encryption.org/v1) for X25519 keys, as ASCII-armored text. The library is loaded at
  * the first call.
- * @packageDocumentation
  */
 import { armor, dearmor } from './age-armor.ts'
 

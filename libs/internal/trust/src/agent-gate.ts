@@ -8,8 +8,7 @@ import {
 } from '@cluster/auth'
 import type { HttpPeer } from '@cluster/http'
 import { follow, type Kv } from '@cluster/kv'
-import { type ByteString, byteStringOf, type Clock, decodeUtf8ByteString } from '@cluster/prelude'
-import { allowManyListeners } from '@cluster/prelude/system'
+import { allowManyListeners, type ByteString, byteStringOf, type Clock, decodeUtf8ByteString } from '@cluster/prelude'
 import { formatIp4, type LeaseAttributes, parseLeaseAttributes } from '@cluster/subnet'
 import {
   encodeOwnedLease,

@@ -2,10 +2,10 @@
  * The latest position of the store that an agent has seen, against which it judges every member. It survives restarts.
  * "fleetctl cluster join" removes its file, which lets the agent follow whatever the token's cluster has.
  */
-import { urlHostname } from '@cluster/http/internal'
+import { urlHostname } from '@cluster/http'
 import { isIssuedBy } from '@cluster/pki'
 import type { Clock, Logger } from '@cluster/prelude'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import { createSerialQueue } from '@cluster/prelude'
 import { TrustError } from './errors.ts'
 import { createFailureLog } from './failure-log.ts'
 import { describeStaleRemedy } from './history-conflicts.ts'

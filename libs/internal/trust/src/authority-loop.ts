@@ -8,7 +8,7 @@ import { follow, type Key, type KvEntry } from '@cluster/kv'
 import { type Certificate, readCertificate, readRevocationLists } from '@cluster/pki'
 import { computeKeyIdentifier, joinPem } from '@cluster/pki/internal'
 import type { Clock, Logger, Random } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger } from '@cluster/prelude'
 import {
   holdsUpRotation,
   type MachineTask,

@@ -1,6 +1,5 @@
 /** The backups that each member makes by itself: one each night, of which it keeps the last few. */
-import { type Clock, describeError, type Logger } from '@cluster/prelude'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import { type Clock, createSerialQueue, describeError, type Logger } from '@cluster/prelude'
 import { TrustError } from './errors.ts'
 import { createFailureLog } from './failure-log.ts'
 import { createTrustTables, type MemberRecord, type TrustStore } from './records.ts'

@@ -13,7 +13,7 @@ import {
 } from '@cluster/pki'
 import { computeKeyIdentifier } from '@cluster/pki/internal'
 import type { Clock } from '@cluster/prelude'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import { createSerialQueue } from '@cluster/prelude'
 import { type Applicant, checkAddressScope, checkIdIsFree, refusal, useToken, verifyToken } from './admission.ts'
 import { TrustError } from './errors.ts'
 import { issueForRequest, issueRevocationLists } from './issue.ts'

@@ -1,5 +1,5 @@
 /** What members find when they compare histories, how every machine reads that, and how it is worded. */
-import { urlHostname } from '@cluster/http/internal'
+import { urlHostname } from '@cluster/http'
 import * as v from 'valibot'
 import { TrustError } from './errors.ts'
 import type { Fence } from './history-files.ts'

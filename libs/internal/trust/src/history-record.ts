@@ -1,7 +1,7 @@
 /** Reads the history from a member's open store, and begins its timelines. */
 import { randomBytes } from 'node:crypto'
 import type { Key, Kv, KvEntry } from '@cluster/kv'
-import { joinHostPort } from '@cluster/prelude/internal'
+import { joinHostPort } from '@cluster/prelude'
 import type { MemberHistoryFiles, SavedHistory } from './history-files.ts'
 import { createTrustTables, linksRecordName, parseRecord, type TrustTables } from './records.ts'
 import type { MachineCredentialStorage } from './storage.ts'

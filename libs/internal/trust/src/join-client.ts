@@ -1,10 +1,15 @@
 /** The joining machine's side of `POST /join/check`, `/join/preview` and `/join`. */
 
-import { createHttpClient, fetchServerCertificates, readText } from '@cluster/http'
-import { isIpAddress, probeTcpPort, urlHostname } from '@cluster/http/internal'
+import {
+  createHttpClient,
+  fetchServerCertificates,
+  isIpAddress,
+  probeTcpPort,
+  readText,
+  urlHostname,
+} from '@cluster/http'
 import { readCertificate } from '@cluster/pki'
-import { describeError, isClusterError } from '@cluster/prelude'
-import { hasCause } from '@cluster/prelude/internal'
+import { describeError, hasCause, isClusterError } from '@cluster/prelude'
 import * as v from 'valibot'
 import { TrustError } from './errors.ts'
 import {

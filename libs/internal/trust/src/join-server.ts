@@ -1,8 +1,7 @@
 /** The join endpoint: a machine presents a token, has its ports checked, and gets a certificate. */
 
 import { rateLimitKeyForAddress } from '@cluster/auth'
-import { type Handler, type HttpResponse, jsonResponse, readJson, textResponse } from '@cluster/http'
-import { probeTcpPort } from '@cluster/http/internal'
+import { type Handler, type HttpResponse, jsonResponse, probeTcpPort, readJson, textResponse } from '@cluster/http'
 import { joinPem } from '@cluster/pki/internal'
 import { type Clock, describeError, isClusterError } from '@cluster/prelude'
 import * as v from 'valibot'

@@ -1,10 +1,10 @@
 /** The address with which a machine has joined its cluster. No setting holds it. */
 import { lookup } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
-import { urlHostname } from '@cluster/http/internal'
+import { urlHostname } from '@cluster/http'
 import { readCertificate, readCertificateRole } from '@cluster/pki'
 import { readPkiFile } from '@cluster/pki/internal'
-import { canonicalIpAddress, ipAddressScope } from '@cluster/prelude/internal'
+import { canonicalIpAddress, ipAddressScope } from '@cluster/prelude'
 import { addressInCertificate } from './ledger.ts'
 import { resolveTrustDirectoryPaths } from './trust-paths.ts'
 import { copyPathOf } from './trust-repair.ts'

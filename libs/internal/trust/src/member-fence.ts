@@ -8,7 +8,7 @@ import type { Kv } from '@cluster/kv'
 import { isIssuedBy } from '@cluster/pki'
 import { computeKeyIdentifier } from '@cluster/pki/internal'
 import type { Clock, Logger } from '@cluster/prelude'
-import { msUntilWholeSecond } from '@cluster/prelude/internal'
+import { msUntilWholeSecond } from '@cluster/prelude'
 import type { TrustError } from './errors.ts'
 import { createFailureLog } from './failure-log.ts'
 import {

@@ -1,6 +1,5 @@
 /**
  * A member's three listeners are on consecutive ports, so the URL of one gives the others.
- * @packageDocumentation
  */
 
 /** The listeners in the order of their ports: store clients, store peers, and the API with joins. */

@@ -6,7 +6,7 @@
 import { type KeyObject, sign, verify } from 'node:crypto'
 import { type Certificate, isIssuedBy, readCertificate, readCertificateRole, readCertificates } from '@cluster/pki'
 import { isMachineRole } from '@cluster/pki/internal'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import * as v from 'valibot'
 import type { ParsedMachineCredentials } from './machine-trust.ts'
 import { linksSchema } from './records.ts'

@@ -3,7 +3,7 @@
 import { type KeyObject, sign, verify } from 'node:crypto'
 import { type Certificate, readCertificates } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 
 /** One line with the signature in base64, then the CA certificates. `key` belongs to the first CA. */
 export function signTrustBundle(authorities: readonly Certificate[], key: KeyObject): string {

@@ -9,7 +9,7 @@ import {
   type RevocationList,
 } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
 import { holdsUpRotation, planMachine, verifyReport } from '../src/authority-plan.ts'
 import { issueRevocationLists } from '../src/issue.ts'

@@ -1,6 +1,5 @@
 /** The join endpoint over real TLS. */
-import { readTlsFiles, serve, textResponse } from '@cluster/http'
-import { holdTcpPorts } from '@cluster/http/internal'
+import { holdTcpPorts, readTlsFiles, serve, textResponse } from '@cluster/http'
 import {
   createAuthority,
   createCsr,
@@ -11,8 +10,15 @@ import {
   renderKey,
 } from '@cluster/pki'
 import { threeFreePorts } from '@cluster/testing/support/free-port'
-import { checkJoinNetwork, createJoinHandler, type JoinMember, joinCluster, type TrustAuditEntry } from '@cluster/trust'
-import { createMachineCsr, foundCluster } from '@cluster/trust/files'
+import {
+  checkJoinNetwork,
+  createJoinHandler,
+  createMachineCsr,
+  foundCluster,
+  type JoinMember,
+  joinCluster,
+  type TrustAuditEntry,
+} from '@cluster/trust'
 import { expect, it, onTestFinished } from 'vitest'
 import { refusal } from '../src/admission.ts'
 import { createTestCluster, tokenOf } from './test-cluster.ts'

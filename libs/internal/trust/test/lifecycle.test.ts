@@ -3,8 +3,13 @@ import { join } from 'node:path'
 import { createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
 import { createModelKv } from '@cluster/testing'
-import { applyTrustUpdate, createTrustManager, type TrustUpdate } from '@cluster/trust'
-import { isTokenForOtherCluster, readdressMember } from '@cluster/trust/files'
+import {
+  applyTrustUpdate,
+  createTrustManager,
+  isTokenForOtherCluster,
+  readdressMember,
+  type TrustUpdate,
+} from '@cluster/trust'
 import { expect, it } from 'vitest'
 import { withTrustLock } from '../src/trust-lock.ts'
 import { createTestCluster, dayMs, prefix, type TestCluster, type TestMachine, tokenOf, until } from './test-cluster.ts'

@@ -3,13 +3,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { check, readKey } from '@cluster/pki'
 import { createModelKv } from '@cluster/testing'
-import { createClusterAuthority, readJoinToken } from '@cluster/trust'
 import {
+  createClusterAuthority,
   createFileCredentialStorage,
   createMachineCsr,
   foundCluster,
+  readJoinToken,
   resolveTrustDirectoryPaths,
-} from '@cluster/trust/files'
+} from '@cluster/trust'
 
 // The first member makes the CA, and keeps it encrypted for its own key.
 const directory = await mkdtemp(join(tmpdir(), 'trust-'))

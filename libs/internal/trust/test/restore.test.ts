@@ -1,8 +1,7 @@
 /** A restore after each change of trust since the backup, and the way back of the agents that have survived. */
 import { cpSync, rmSync } from 'node:fs'
 import { createModelKv } from '@cluster/testing'
-import { decodeBackup, type TrustMember } from '@cluster/trust'
-import { foundCluster, isTokenForOtherCluster } from '@cluster/trust/files'
+import { decodeBackup, foundCluster, isTokenForOtherCluster, type TrustMember } from '@cluster/trust'
 import { expect, it } from 'vitest'
 import {
   backupText,

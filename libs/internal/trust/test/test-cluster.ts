@@ -10,16 +10,20 @@ import { check, type MachineRole, readCertificate, readCertificates, readRevocat
 import { joinPem } from '@cluster/pki/internal'
 import { type Clock, seededRandom, silentLogger } from '@cluster/prelude'
 import { createModelKv } from '@cluster/testing'
-import { openTrustMember, readJoinToken, readTrustStatus, type TokenOptions, type TrustMember } from '@cluster/trust'
 import {
   createBackupDirectory,
   createFileCredentialStorage,
   createMachineCsr,
   foundCluster,
   openTrustManager,
+  openTrustMember,
+  readJoinToken,
+  readTrustStatus,
   resolveTrustDirectoryPaths,
+  type TokenOptions,
+  type TrustMember,
   writeMachineCredentials,
-} from '@cluster/trust/files'
+} from '@cluster/trust'
 import { onTestFinished } from 'vitest'
 
 export const dayMs = 86_400_000

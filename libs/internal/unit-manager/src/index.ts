@@ -7,16 +7,92 @@
  * why a unit failed or did not start.
  * @packageDocumentation
  */
+
+export { createUnitChangeEmitter, type UnitChangeEmitter } from './change-hub.ts'
+export { isLifecycleKey, readServiceOptions, trustedClient } from './confinement.ts'
+export { hasConfiningFile } from './confining-files.ts'
+export {
+  appendedBlockMarker,
+  confinedRestartRecordScript,
+  containerStopScript,
+  restartPolicyRecordDirectory,
+  stripLocalUnitEdits,
+  withContainerCleanup,
+} from './container-cleanup.ts'
+export { defaultUnitsDirectory } from './defaults.ts'
+export { explainContainerError } from './diagnose/container-errors.ts'
 export { diagnose, diagnoseError } from './diagnose/diagnose.ts'
+export {
+  dependencyFailedMessage,
+  serviceAlreadyActiveMessage,
+  triggerNotLoadedMessage,
+} from './diagnose/job-problem.ts'
 export type { UnitFailureReason } from './diagnose/unit-reason.ts'
-export { SystemdError, type SystemdErrorCode } from './errors.ts'
-export type { HealthProbe, HealthProber, ProbingUnitManager } from './health-probe.ts'
-export type { HostUnit } from './host-unit.ts'
+export { isDrainCommand } from './drain.ts'
+export { SystemdError, type SystemdErrorCode, unitNameTakenError } from './errors.ts'
+export {
+  describeExecProbe,
+  describeExecTimeout,
+  type HealthProbe,
+  type HealthProber,
+  type ProbingUnitManager,
+} from './health-probe.ts'
+export type { HostUnit, HostUnitFile } from './host-unit.ts'
+export { isImagePullCommand } from './image-pull.ts'
+export { findImageTags, findRunTags, isImageTag, withImageDigests } from './image-tags.ts'
 export type { JournalEntry, JournalScan } from './journal-entry.ts'
 export { loadableUnit } from './loadable-unit.ts'
-export type { TagResolution } from './resolve-tag.ts'
+export {
+  isQuotable,
+  lastLogLines,
+  mainLogLine,
+  maskLogLine,
+  searchLimits,
+  selectPublishedLines,
+  toPublishedLine,
+  withoutEscapeSequences,
+} from './log-tail.ts'
+export { requireManageableName, unitTypeOf } from './manageable-name.ts'
+export { type PathState, pathStates } from './path-state.ts'
+export { canReload, unitReloadError } from './reload.ts'
+export { resolveImageTag, type TagResolution } from './resolve-tag.ts'
+export { hasKnownTimeZone, nextCalendarTime } from './rules/calendar.ts'
+export {
+  describeCondition,
+  type OutputTarget,
+  readUnitDefinition,
+  type ServiceDefinition,
+  type TimerBase,
+  type TimerSettings,
+  type TimerTrigger,
+  type UnitDefinition,
+} from './rules/definition.ts'
+export { isTerminationSignal, spawnExitCodes } from './rules/exit-status.ts'
+export { createFencer, type Fencer } from './rules/fencer.ts'
+export { type ActiveStateChange, createJobQueue, type JobQueue } from './rules/job-queue.ts'
+export {
+  countStart,
+  type ExecKey,
+  type ExitStatusSet,
+  execKeys,
+  isCleanMainExit,
+  restartPolicies,
+  type ServiceLifecycleSettings,
+  type StartCount,
+  shouldRestart,
+} from './rules/service-rules.ts'
+export { nextElapse } from './rules/timer-machine.ts'
+export { noDependencies, type UnitGraph } from './rules/transaction.ts'
 export { type ActiveStateCategory, classifyActiveState, hasEnded, isActiveOrActivating } from './states.ts'
-export type { ContainerImage } from './unit-images.ts'
+export { openUnitDirectory, type UnitDirectory, type UnitDirectoryEntry } from './unit-directory.ts'
+export {
+  type ContainerImage,
+  findUnitImages,
+  installCommandOf,
+  loginRemedy,
+  providesOwnImages,
+  pullMissingImage,
+} from './unit-images.ts'
 export type {
   FencingDeadline,
   JobKind,
@@ -28,5 +104,6 @@ export type {
   UnitPorts,
   UnitRuntimeState,
 } from './unit-manager.ts'
+export { portsAndHealthCheck } from './unit-ports.ts'
 export type { OpenUnitSession, TerminalSize, UnitSession, UnitSessionRequest } from './unit-session.ts'
 export type { MachineUsage, UnitUsage, UsageCounters } from './usage.ts'

@@ -9,7 +9,7 @@ import { chmod, lstat, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ensureDirectory, isAtomicWriteTempName, writeFileAtomic } from '@cluster/fs'
 import type { Logger } from '@cluster/prelude'
-import { errnoOf, messageOf } from '@cluster/prelude/internal'
+import { errnoOf, messageOf } from '@cluster/prelude'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import {
   type AtMostOneSettings,

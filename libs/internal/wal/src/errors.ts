@@ -1,5 +1,4 @@
-import { ClusterError } from '@cluster/prelude'
-import { errnoOf } from '@cluster/prelude/internal'
+import { ClusterError, errnoOf } from '@cluster/prelude'
 
 /** The error codes of the log and its snapshots. */
 export type WalErrorCode =

@@ -1,6 +1,6 @@
 /** Reads a data directory without locking it, to dump, check or back up a directory that may be in use. */
 
-import { errnoOf } from '@cluster/prelude/internal'
+import { errnoOf } from '@cluster/prelude'
 import type { Disk } from './disk.ts'
 import { WalError } from './errors.ts'
 import { logDirectory, parseSegmentName, snapshotDirectory } from './layout.ts'

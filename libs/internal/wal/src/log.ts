@@ -4,7 +4,7 @@
  * permanently unusable.
  */
 import { join } from 'node:path'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import {
   BatchBuffer,
   entryRecordBytes,

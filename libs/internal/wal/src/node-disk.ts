@@ -17,7 +17,7 @@ import {
   writeSync,
 } from 'node:fs'
 import { mkdir, open, readdir, rename, stat, unlink } from 'node:fs/promises'
-import { errnoOf } from '@cluster/prelude/internal'
+import { errnoOf } from '@cluster/prelude'
 import type { AsyncDisk, Disk, DiskEntry, DiskFile, OpenMode } from './disk.ts'
 import { lockDataDirectory } from './node-lock.ts'
 

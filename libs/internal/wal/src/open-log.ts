@@ -6,7 +6,7 @@
 import { randomBytes as cryptoRandomBytes } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import { performance } from 'node:perf_hooks'
-import { errnoOf } from '@cluster/prelude/internal'
+import { errnoOf } from '@cluster/prelude'
 import { BatchBuffer } from './batch-buffer.ts'
 import { type Disk, type DiskFile, readFully, withFile } from './disk.ts'
 import { cleanUpIgnoringErrors, newerVersionError, toWalError, WalError } from './errors.ts'

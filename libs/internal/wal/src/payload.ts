@@ -1,5 +1,5 @@
 /** Encodes and decodes the payloads of log records; docs/formats/log.md has the tables. */
-import { assert, tryOrUndefined } from '@cluster/prelude/internal'
+import { assert, tryOrUndefined } from '@cluster/prelude'
 import type { HardState, LogIdentity } from './log-port.ts'
 
 /** The header of a segment, stored in its first record. */

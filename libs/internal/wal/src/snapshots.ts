@@ -3,7 +3,7 @@
  * verified when read. All calls are asynchronous, so they never block the log's thread.
  */
 import { join } from 'node:path'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import type { AsyncDisk, AsyncDiskFile } from './disk.ts'
 import { newerVersionError, toWalError, WalError } from './errors.ts'
 import { parseSnapshotName, snapshotDirectory, snapshotName } from './layout.ts'

@@ -1,7 +1,7 @@
 /** The request and response types of the v2 API, and the JSON bodies of the members, auth and health APIs. */
 
 import type { HttpHeaders } from '@cluster/http'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import * as v from 'valibot'
 import { notEtcdError, requestRejectedError, type V2ApiError } from './failure.ts'
 

@@ -6,7 +6,7 @@
 import { etcdMethods } from '@cluster/etcd-api'
 import { type Key, type Revision, toRevision } from '@cluster/kv'
 import type { Clock, Random } from '@cluster/prelude'
-import { coalesceCalls } from '@cluster/prelude/internal'
+import { coalesceCalls } from '@cluster/prelude'
 import { isRefusal } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'
 import { modRevisionCompare } from './comparisons.ts'

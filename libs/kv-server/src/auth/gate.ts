@@ -4,7 +4,7 @@
  */
 import type { StoreRequest } from '@cluster/auth'
 import type { Exchange } from '@cluster/http'
-import type { CompareCondition, Store, StoreCommand, StorePath } from '@cluster/kv-store/v2'
+import type { CompareCondition, Store, StoreCommand, StorePath } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 import { readMembers } from '../membership.ts'
 

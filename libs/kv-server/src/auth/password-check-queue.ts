@@ -3,7 +3,7 @@
  * it with wrong passwords delays only itself.
  */
 import type { ByteString } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 
 export function createPasswordCheckQueue<Task>() {
   // Maps keep insertion order: the first key is served next, and moves to the end if it has more tasks.

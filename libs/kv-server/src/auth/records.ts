@@ -11,7 +11,7 @@ import {
   stringSliceFieldReader,
   unmarshalGoStruct,
 } from '@cluster/go-text'
-import type { Store, StorePath } from '@cluster/kv-store/v2'
+import type { Store, StorePath } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 
 export const authRootKey = '/2'

@@ -2,9 +2,8 @@
  * The users, roles and auth flag of the v3 API. They are one JSON document in the tree, outside the clients' keys, so a
  * change is atomic, and snapshots and backups have it. Format: docs/formats/keyspace.md.
  */
-import type { Store } from '@cluster/kv-store/v2'
-import { type ByteString, byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import type { Store } from '@cluster/kv-store'
+import { assert, type ByteString, byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
 import { setCommand } from '../replica/commands.ts'
 import { proposeAndWait } from '../replica/commit.ts'
 import type { Replica } from '../replica/replica.ts'

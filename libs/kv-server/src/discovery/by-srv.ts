@@ -1,6 +1,6 @@
 /** The members of a cluster as SRV records of a domain, one record each. Rules: docs/rules/etcd-v2.md §5.5. */
 import { lookup, resolveSrv } from 'node:dns/promises'
-import { systemErrorCode, urlHostname } from '@cluster/http/internal'
+import { systemErrorCode, urlHostname } from '@cluster/http'
 import { KvServerError } from '../errors.ts'
 
 /** DNS lookups. Both functions reject if they find no record. */

@@ -3,8 +3,7 @@
  * The first ones to register become the initial cluster. Rules: docs/rules/etcd-v2.md §5.4.
  */
 import { getHeader, type HttpClient, readText } from '@cluster/http'
-import { backoffMs, byteStringOf, type Clock, describeError, type Logger } from '@cluster/prelude'
-import { excerpt } from '@cluster/prelude/internal'
+import { backoffMs, byteStringOf, type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
 import * as v from 'valibot'
 import { KvServerError } from '../errors.ts'
 import { deriveMemberId } from '../membership.ts'

@@ -4,8 +4,7 @@
  */
 import { join } from 'node:path'
 import { type ClientTls, createHttpClient, withHttpProxy } from '@cluster/http'
-import { type Logger, silentLogger } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { type Logger, silentLogger, systemClock } from '@cluster/prelude'
 import type { MemberSettings } from '../bootstrap.ts'
 import { KvServerError } from '../errors.ts'
 import { fetchClusterToJoin } from '../join-cluster.ts'

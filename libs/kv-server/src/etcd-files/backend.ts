@@ -13,7 +13,7 @@ import {
   type Lease,
   type MvccStore,
   type PinnedHistory,
-} from '@cluster/kv-store/v3'
+} from '@cluster/kv-store'
 import { isClusterError } from '@cluster/prelude'
 import type { V3AuthState, V3Permission, V3User } from '../auth/v3-state.ts'
 import { bufferLatin1Codec } from '../buffer-latin1.ts'

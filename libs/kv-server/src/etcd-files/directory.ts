@@ -8,7 +8,7 @@
 
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { createStore, createStoreFromNodes, type ImportedNode, type Store } from '@cluster/kv-store/v2'
+import { createStore, createStoreFromNodes, type ImportedNode, type Store } from '@cluster/kv-store'
 import { byteStringOf } from '@cluster/prelude'
 import * as v from 'valibot'
 import { loadV3Auth } from '../auth/v3-state.ts'

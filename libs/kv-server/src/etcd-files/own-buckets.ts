@@ -4,7 +4,7 @@
  *
  * @see docs/formats/saved-snapshot.md
  */
-import { createSnapshotRestorer, type SnapshotChunkIterator, type Store } from '@cluster/kv-store/v2'
+import { createSnapshotRestorer, type SnapshotChunkIterator, type Store } from '@cluster/kv-store'
 import * as v from 'valibot'
 import { damagedBackup } from '../input-file.ts'
 import { bigEndian } from './bolt-keys.ts'

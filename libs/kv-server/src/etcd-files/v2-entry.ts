@@ -5,7 +5,7 @@
  * @see docs/rules/etcd-v2.md §1.5, §1.6, §2.1
  */
 import { cleanGoPath } from '@cluster/go-text'
-import type { CompareCondition, DeadlineMs, StoreCommand } from '@cluster/kv-store/v2'
+import type { CompareCondition, DeadlineMs, StoreCommand } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 import { bigintField, bytesField, numberField, type ProtoMessage, readProtoMessage } from './protobuf.ts'
 

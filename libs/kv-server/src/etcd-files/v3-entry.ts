@@ -3,7 +3,7 @@
  * acknowledged writes are only in the log.
  */
 import { etcdMethods } from '@cluster/etcd-api'
-import { type MvccCommand, validateCommand } from '@cluster/kv-store/v3'
+import { type MvccCommand, validateCommand } from '@cluster/kv-store'
 import { isRoot } from '../auth/v3-state.ts'
 import { toDeleteRange, toPut, toTxn } from '../v3/kv-codec.ts'
 import { permits, rightsOf } from '../v3/permissions.ts'

@@ -1,6 +1,5 @@
 /** The members of a store, as its local replica knows them, or else as another member tells at its peer port. */
-import { type HttpClient, isLocalOnly } from '@cluster/http'
-import { urlHostname } from '@cluster/http/internal'
+import { type HttpClient, isLocalOnly, urlHostname } from '@cluster/http'
 import { fetchMembersFromPeer } from '../join-cluster.ts'
 import type { ListedMember } from '../member-states.ts'
 import type { StoreMembersApi } from '../open-store.ts'

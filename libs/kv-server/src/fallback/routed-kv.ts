@@ -4,7 +4,7 @@
  */
 import { type Conflict, type Kv, KvError, type KvEvent, type Revision } from '@cluster/kv'
 import type { Clock, Result } from '@cluster/prelude'
-import { allowManyListeners } from '@cluster/prelude/system'
+import { allowManyListeners } from '@cluster/prelude'
 
 /** `revision` is given for a replica whose reads are local, and so may lag behind. */
 export type KvRoute = { readonly kv: Kv; readonly revision?: () => number }

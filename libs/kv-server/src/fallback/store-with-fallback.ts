@@ -4,8 +4,15 @@
  * A failed replica is opened again in the background, and is used again once it has proved healthy.
  */
 import type { Kv } from '@cluster/kv'
-import { backoffMs, type Clock, describeError, isClusterError, type Logger } from '@cluster/prelude'
-import { createTrigger, msUntilWholeSecond } from '@cluster/prelude/internal'
+import {
+  backoffMs,
+  type Clock,
+  createTrigger,
+  describeError,
+  isClusterError,
+  type Logger,
+  msUntilWholeSecond,
+} from '@cluster/prelude'
 import type { EmbeddedStore } from '../open-store.ts'
 import { createRoutedKv, type KvRoute } from './routed-kv.ts'
 

@@ -4,7 +4,7 @@
  */
 
 import type { Exchange } from '@cluster/http'
-import type { StoreCommand } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store'
 import type { Timers } from '@cluster/replica/internal'
 import type { Replica } from '../replica/replica.ts'
 import { alarmNames } from '../v3/alarms.ts'

@@ -12,8 +12,16 @@ import {
   type HttpListener,
   serveExchanges,
 } from '@cluster/http'
-import { createHandle, describeError, type Handle, silentLogger, silentMeter } from '@cluster/prelude'
-import { systemClock, systemRandom, timerMsMax } from '@cluster/prelude/system'
+import {
+  createHandle,
+  describeError,
+  type Handle,
+  silentLogger,
+  silentMeter,
+  systemClock,
+  systemRandom,
+  timerMsMax,
+} from '@cluster/prelude'
 import { writeClusterFile } from '../discovery/cluster-files.ts'
 import { createCors } from '../http/cors.ts'
 import { decodePath } from '../http/handler.ts'

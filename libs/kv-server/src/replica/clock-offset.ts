@@ -3,7 +3,7 @@
  * It is a key, so snapshots and backups contain it.
  */
 
-import type { Store, StoreCommand } from '@cluster/kv-store/v2'
+import type { Store, StoreCommand } from '@cluster/kv-store'
 import { setCommand } from './commands.ts'
 
 export const clockOffsetPath = '/0/clock_offset_ms'

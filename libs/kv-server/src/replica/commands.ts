@@ -1,5 +1,5 @@
 /** Store commands for one value without a TTL, such as the server's own records (members, users, roles). */
-import type { StoreCommand, StorePath } from '@cluster/kv-store/v2'
+import type { StoreCommand, StorePath } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 
 export const setCommand = (path: StorePath, value: ByteString) =>

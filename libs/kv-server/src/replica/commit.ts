@@ -1,5 +1,6 @@
 /** Writes of the server itself (users, roles, members): sends one command and waits for its result. */
-import type { StoreCommand, StoreCommandResult } from '@cluster/kv-store/v2'
+
+import type { StoreCommand, StoreCommandResult } from '@cluster/kv-store'
 import type { ProposalCancellation, ProposalFailure } from '@cluster/replica/internal'
 import { KvServerError } from '../errors.ts'
 import type { ProposalResult, Replica } from './replica.ts'

@@ -3,8 +3,8 @@
  *
  * @see docs/decisions/046-renewals-in-memory.md
  */
-import { type KeyLease, leaseSecondsOf, type StorePath } from '@cluster/kv-store/v2'
-import type { LeaseId } from '@cluster/kv-store/v3'
+
+import { type KeyLease, type LeaseId, leaseSecondsOf, type StorePath } from '@cluster/kv-store'
 import type { Lease, LeaseTerms } from '@cluster/replica/internal'
 import type { LoggedCommand, LoggedOutcome, Stores } from './stores.ts'
 

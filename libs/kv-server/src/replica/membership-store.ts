@@ -1,6 +1,6 @@
 /** The replica's list of members, kept as records in the store, where etcd keeps it. */
 
-import type { Store, StoreCommand } from '@cluster/kv-store/v2'
+import type { Store, StoreCommand } from '@cluster/kv-store'
 import { byteStringOf } from '@cluster/prelude'
 import type { InitialMember, LoggedMembershipChange, MembershipStore } from '@cluster/replica/internal'
 import { decodeInitialMembers, decodeMembershipChange, entryKind } from '@cluster/replica/internal'

@@ -1,6 +1,6 @@
 /** Runs v3 requests on the replicated MVCC store: reads by ReadIndex, writes through the log. */
 import {
-  encodedSizeMax,
+  encodedMvccSizeMax,
   flatten,
   growthBytesOf,
   isReadOnly,
@@ -11,7 +11,7 @@ import {
   type MvccOutcome,
   type MvccStore,
   validateCommand,
-} from '@cluster/kv-store/v3'
+} from '@cluster/kv-store'
 import type { Logger } from '@cluster/prelude'
 import type { LeasePort, ProposalCancellation, ProposalFailure, ReplicaPort, Timers } from '@cluster/replica/internal'
 import { serverLimits } from '../limits.ts'
@@ -84,7 +84,7 @@ export function createMvccReplica(
   const freeBytesOf = (): number => quotaBytes - store.sizeInUseBytes - tree.sizeInUseBytes
 
   const propose: MvccReplica['submit'] = (command, settle, caller) => {
-    if (encodedSizeMax(command) > commandBytesMax) return settle({ kind: 'failed', failure: 'too-large' })
+    if (encodedMvccSizeMax(command) > commandBytesMax) return settle({ kind: 'failed', failure: 'too-large' })
     replica.propose(
       command,
       // The outcome is that of this command.

@@ -1,5 +1,6 @@
 /** Frees the memory of compacted revisions in the background, one slice per turn of the event loop. */
-import type { MvccStore } from '@cluster/kv-store/v3'
+
+import type { MvccStore } from '@cluster/kv-store'
 import type { Timers } from '@cluster/replica/internal'
 
 /** Starts to reclaim, unless that is under way. `onDone` is called when nothing is left. */

@@ -2,7 +2,8 @@
  * The interface through which the API handlers use the replicated store: they read the tree, propose commands and get
  * the applied index. It hides the WAL, Raft and the worker threads.
  */
-import type { Store, StoreCommand, StoreCommandResult } from '@cluster/kv-store/v2'
+
+import type { Store, StoreCommand, StoreCommandResult } from '@cluster/kv-store'
 import type { LeasePort, ReplicaPort, SettledProposal as SettledWith } from '@cluster/replica/internal'
 import type { MvccReplica } from './mvcc-replica.ts'
 

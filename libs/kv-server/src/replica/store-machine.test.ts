@@ -1,4 +1,4 @@
-import type { StoreCommand } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store'
 import { expect, it } from 'vitest'
 import { createCommandCodec } from './store-machine.ts'
 

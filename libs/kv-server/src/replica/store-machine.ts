@@ -3,17 +3,25 @@
  * space. A snapshot has the tree's parts, then those of v3, if it was ever written to.
  */
 import {
+  createMvccStore,
   createSnapshotRestorer,
   decodeCommand,
+  decodeMvccCommand,
   encodeCommand,
+  encodedMvccSizeMax,
   encodedSizeMax,
+  encodeMvccCommand,
+  growthBytesOf,
+  isEncodedMvccCommand,
+  isMvccCommand,
+  isMvccSnapshotPart,
+  type MvccStore,
   type SnapshotChunkIterator,
   type StoreOptions,
   snapshotVersion,
-} from '@cluster/kv-store/v2'
-import * as v3 from '@cluster/kv-store/v3'
+} from '@cluster/kv-store'
 import type { Latin1Codec } from '@cluster/prelude'
-import { portableLatin1Codec } from '@cluster/prelude/internal'
+import { portableLatin1Codec } from '@cluster/prelude'
 import type { CommandIndexAndTime } from '@cluster/replica'
 import type { StateMachine, ZeroCopyCommandCodec } from '@cluster/replica/internal'
 import { clockOffsetPath, readClockOffsetMs } from './clock-offset.ts'
@@ -66,13 +74,13 @@ export function createStoreStateMachine(
 
 /** Applies a log entry's command to the store that it is for. */
 export function applyCommand({ store, mvcc }: Stores, command: LoggedCommand, at: CommandIndexAndTime): LoggedOutcome {
-  return v3.isMvccCommand(command) ? mvcc.apply(command, at) : store.apply(command, at)
+  return isMvccCommand(command) ? mvcc.apply(command, at) : store.apply(command, at)
 }
 
 /** The state as of the first read. A part's buffer may be reused for the next part. */
 export const snapshotParts = ({ store, mvcc }: Stores): Iterable<Uint8Array> => joinParts(() => store.snapshot(), mvcc)
 
-function* joinParts(openTree: () => SnapshotChunkIterator, mvcc: v3.MvccStore): Iterable<Uint8Array> {
+function* joinParts(openTree: () => SnapshotChunkIterator, mvcc: MvccStore): Iterable<Uint8Array> {
   const [treeParts, mvccParts] = [openTree(), mvcc.snapshot()]
   try {
     // Read at once, so that both show the same entry.
@@ -87,12 +95,12 @@ function* joinParts(openTree: () => SnapshotChunkIterator, mvcc: v3.MvccStore): 
 
 /** Reads what `snapshotParts` gave. `finish` makes a new tree, and replaces the state of `mvcc`. @throws KvStoreError */
 export function createStoresRestorer(
-  mvcc: v3.MvccStore = v3.createMvccStore(),
+  mvcc: MvccStore = createMvccStore(),
   options: StoreOptions = {},
 ): { readonly add: (part: Uint8Array) => void; readonly finish: () => Stores } {
   const [tree, versions] = [createSnapshotRestorer(options), mvcc.restore()]
   return {
-    add: (part) => (v3.isMvccSnapshotPart(part) ? versions : tree).add(part),
+    add: (part) => (isMvccSnapshotPart(part) ? versions : tree).add(part),
     finish: () => {
       const store = tree.finish()
       versions.finish()
@@ -105,15 +113,15 @@ export function createStoresRestorer(
 export const createCommandCodec = (codec: Latin1Codec = portableLatin1Codec): ZeroCopyCommandCodec<LoggedCommand> => ({
   encodedSizeMax: encodedSizeMaxOf,
   encode: (command, bytes, offset) =>
-    v3.isMvccCommand(command)
-      ? v3.encodeCommand(command, bytes, offset, codec)
+    isMvccCommand(command)
+      ? encodeMvccCommand(command, bytes, offset, codec)
       : encodeCommand(command, bytes, offset, codec),
-  decode: (bytes) => (v3.isEncodedMvccCommand(bytes) ? v3.decodeCommand(bytes, codec) : decodeCommand(bytes, codec)),
+  decode: (bytes) => (isEncodedMvccCommand(bytes) ? decodeMvccCommand(bytes, codec) : decodeCommand(bytes, codec)),
   heldBytesOf,
 })
 
 const encodedSizeMaxOf = (command: LoggedCommand): number =>
-  v3.isMvccCommand(command) ? v3.encodedSizeMax(command) : encodedSizeMax(command)
+  isMvccCommand(command) ? encodedMvccSizeMax(command) : encodedSizeMax(command)
 
 /**
  * Estimates the memory that a pending command holds, including its path and comparison value. Returns 0 for a malformed
@@ -132,7 +140,7 @@ function heldBytesOf(command: LoggedCommand): number {
  * stay allowed, so that a member can still start and an operator can free space.
  */
 function takesRoom(command: LoggedCommand): boolean {
-  if (v3.isMvccCommand(command)) return v3.growthBytesOf(command) > 0
+  if (isMvccCommand(command)) return growthBytesOf(command) > 0
   switch (command.kind) {
     case 'delete':
     case 'compare-and-delete':

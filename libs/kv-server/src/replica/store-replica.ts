@@ -1,6 +1,12 @@
 /** Runs the v2 and v3 stores as the state machine of `@cluster/replica`, which provides WAL, Raft, snapshots and transport. */
-import { createStore, type StoreCommand, type StoreCommandResult, type StoreOptions } from '@cluster/kv-store/v2'
-import { createMvccStore, type MvccStoreOptions } from '@cluster/kv-store/v3'
+import {
+  createMvccStore,
+  createStore,
+  type MvccStoreOptions,
+  type StoreCommand,
+  type StoreCommandResult,
+  type StoreOptions,
+} from '@cluster/kv-store'
 import type { Latin1Codec } from '@cluster/prelude'
 import { type ReplicaOptions, type RunningReplica as Running, startReplica } from '@cluster/replica/internal'
 import { fromReplicaError } from '../errors.ts'

@@ -1,6 +1,5 @@
 /** The two stores of a member, and what its log holds for them. */
-import type { Store, StoreCommand, StoreCommandResult } from '@cluster/kv-store/v2'
-import type { MvccCommand, MvccOutcome, MvccStore } from '@cluster/kv-store/v3'
+import type { MvccCommand, MvccOutcome, MvccStore, Store, StoreCommand, StoreCommandResult } from '@cluster/kv-store'
 
 /** A command of either API. */
 export type LoggedCommand = StoreCommand | MvccCommand

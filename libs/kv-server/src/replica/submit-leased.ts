@@ -1,5 +1,6 @@
 /** Runs a write with a TTL whose client has asked for a lease (docs/decisions/046-renewals-in-memory.md). */
-import { type KeyLease, leasedDeadlineMs, type Store, type StoreCommand } from '@cluster/kv-store/v2'
+
+import { type KeyLease, leasedDeadlineMs, type Store, type StoreCommand } from '@cluster/kv-store'
 import type { ProposalCancellation } from '@cluster/replica/internal'
 import { keyLeaseTerms } from './leases.ts'
 import type { ProposalResult, Replica } from './replica.ts'

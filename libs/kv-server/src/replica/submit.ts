@@ -1,5 +1,6 @@
 /** Runs a client's command linearizably: a write through the log, a quorum read by Raft's ReadIndex. */
-import type { StoreCommand } from '@cluster/kv-store/v2'
+
+import type { StoreCommand } from '@cluster/kv-store'
 import type { ProposalCancellation } from '@cluster/replica/internal'
 import type { ProposalResult, Replica } from './replica.ts'
 

@@ -1,5 +1,5 @@
 /** Shared by the handlers of the auth API: reading records, and writing to the store below `/2`. */
-import type { StoreCommand, StoreCommandResult, StorePath } from '@cluster/kv-store/v2'
+import type { StoreCommand, StoreCommandResult, StorePath } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 import type { ProposalCancellation } from '@cluster/replica/internal'
 import type { PasswordHasher } from '../auth/passwords.ts'

@@ -3,7 +3,7 @@
  * the method, then permissions, and the body last.
  */
 import type { ByteString } from '@cluster/prelude'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import { createSerialQueue } from '@cluster/prelude'
 import type { PasswordHasher } from '../auth/passwords.ts'
 import type { AuthRecords } from '../auth/records.ts'
 import type { Authorizer, RouteHandler } from '../http/api-ports.ts'

@@ -1,7 +1,7 @@
 /** The error table of the v2 API, and how an error is answered (docs/rules/etcd-v2.md §1.9, §1.10). */
 import { escapeGoJson } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
-import type { StoreErrorCode } from '@cluster/kv-store/v2'
+import type { StoreErrorCode } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 import type { ProposalFailure } from '@cluster/replica/internal'
 

@@ -1,7 +1,7 @@
 /**
  * Renders the JSON of events lazily, and only once for all watchers and readers of the history.
  */
-import type { StoreEvent } from '@cluster/kv-store/v2'
+import type { StoreEvent } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 import { renderEvent } from './node-json.ts'
 

@@ -10,7 +10,7 @@ import {
   type StorePath,
   type TtlOverflowRule,
   ttlToDeadlineMs,
-} from '@cluster/kv-store/v2'
+} from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 import type { ApiErrorCode, KeysRequestError } from './errors.ts'
 import type { KeysFormFields } from './form.ts'

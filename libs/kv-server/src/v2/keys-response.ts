@@ -1,6 +1,6 @@
 /** Builds the headers and bodies of `/v2/keys` responses (docs/rules/etcd-v2.md §1.9). */
 import type { Exchange } from '@cluster/http'
-import type { StoreCommandResult, StorePath } from '@cluster/kv-store/v2'
+import type { StoreCommandResult, StorePath } from '@cluster/kv-store'
 import type { Replica } from '../replica/replica.ts'
 import { respondError } from './errors.ts'
 import type { EventJsonCache } from './event-bodies.ts'

@@ -5,7 +5,7 @@
 
 import { parseAuthorization } from '@cluster/auth'
 import type { Exchange } from '@cluster/http'
-import type { ReadOptions, StorePath } from '@cluster/kv-store/v2'
+import type { ReadOptions, StorePath } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 import type { ProposalFailure, Timers } from '@cluster/replica/internal'
 import { type ClientAccessFilter, createStoreReader, toAccessCheckRequest } from '../auth/gate.ts'

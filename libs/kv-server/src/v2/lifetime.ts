@@ -1,6 +1,6 @@
 /** Turns a deadline into the TTL that an answer shows (docs/rules/etcd-v2.md §1.7). */
 import { renderGoTime } from '@cluster/go-text'
-import { type DeadlineMs, visibleDeadlineMs } from '@cluster/kv-store/v2'
+import { type DeadlineMs, visibleDeadlineMs } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 
 /** The longest difference of two times in signed 64-bit nanoseconds. */

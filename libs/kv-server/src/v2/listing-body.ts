@@ -1,6 +1,6 @@
 /** Directories and long values as JSON, in the slices that the store returns (docs/rules/etcd-v2.md §1.8). */
 import { escapeGoJson } from '@cluster/go-text'
-import type { ListedNode, ListedValueChunk, Listing, StorePath } from '@cluster/kv-store/v2'
+import type { ListedNode, ListedValueChunk, Listing, StorePath } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 import { renderExpirationAndTtl } from './lifetime.ts'
 import { renderKey, renderLeadingNodeFields, renderNode, renderNodeIndexes } from './node-json.ts'

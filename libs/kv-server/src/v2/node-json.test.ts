@@ -1,4 +1,4 @@
-import { createStore, type StoreCommand, type StoreEvent } from '@cluster/kv-store/v2'
+import { createStore, type StoreCommand, type StoreEvent } from '@cluster/kv-store'
 import { expect, it } from 'vitest'
 import { createEventJsonCache } from './event-bodies.ts'
 import { renderEvent } from './node-json.ts'

@@ -3,7 +3,7 @@
  * `nowMs` and `offsetMs` are as in `renderExpirationAndTtl`.
  */
 import { escapeGoJson } from '@cluster/go-text'
-import { type StoreEvent, type StoreNode, type StorePath, toClientKeyPath } from '@cluster/kv-store/v2'
+import { type StoreEvent, type StoreNode, type StorePath, toClientKeyPath } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 import { renderExpirationAndTtl } from './lifetime.ts'
 

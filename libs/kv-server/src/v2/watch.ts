@@ -6,8 +6,9 @@
  * While a client does not read, its queue is not drained. After 100 events the queue overflows, and the response ends.
  * Watchers share their events, so a slow client costs only its socket buffer and two hundred pointers.
  */
+
 import type { Exchange, ResponseStream } from '@cluster/http'
-import type { StoreEvent, Watcher } from '@cluster/kv-store/v2'
+import type { StoreEvent, Watcher } from '@cluster/kv-store'
 import type { Timers } from '@cluster/replica/internal'
 import type { Replica } from '../replica/replica.ts'
 import { respondError } from './errors.ts'

@@ -1,5 +1,5 @@
 import type { EtcdMethodName } from '@cluster/etcd-api'
-import type { KeyRange, LeaseId, MvccCommand } from '@cluster/kv-store/v3'
+import type { KeyRange, LeaseId, MvccCommand } from '@cluster/kv-store'
 
 /** What a call is about to do, after decoding and exactly as the store will do it. */
 export type AccessRequest =

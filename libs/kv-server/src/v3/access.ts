@@ -1,8 +1,8 @@
 /** The access checks of the v3 API. gRPC, the gateway and calls within the process all go through them. */
 import { type EtcdMethodName, etcdError } from '@cluster/etcd-api'
 import { GrpcError, type ServerCall } from '@cluster/grpc'
-import type { KeyRange } from '@cluster/kv-store/v3'
-import { getOrCreate } from '@cluster/prelude/internal'
+import type { KeyRange } from '@cluster/kv-store'
+import { getOrCreate } from '@cluster/prelude'
 import { type ClientAccessFilter, createStoreReader } from '../auth/gate.ts'
 import { isRoot, type V3AuthState } from '../auth/v3-state.ts'
 import type { Replica } from '../replica/replica.ts'

@@ -1,8 +1,9 @@
 /** Runs costly calls a few at a time, so that they hold neither the event loop nor much memory. */
+
 import { etcdError } from '@cluster/etcd-api'
 import type { ServerCall } from '@cluster/grpc'
-import { FairQueue } from '@cluster/http/internal'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { FairQueue } from '@cluster/http'
+import { getOrCreate } from '@cluster/prelude'
 import type { Timers } from '@cluster/replica/internal'
 import { serverLimits } from '../limits.ts'
 

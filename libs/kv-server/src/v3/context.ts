@@ -8,7 +8,7 @@ import {
   type MvccRefusal,
   type MvccResult,
   type MvccStore,
-} from '@cluster/kv-store/v3'
+} from '@cluster/kv-store'
 import type { Logger, Meter, Random } from '@cluster/prelude'
 import type { Timers } from '@cluster/replica/internal'
 import type { MvccFailure, MvccReplica } from '../replica/mvcc-replica.ts'

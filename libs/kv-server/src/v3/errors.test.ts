@@ -1,6 +1,6 @@
 /** The statuses and texts of docs/rules/etcd-v3.md §7. A client decides by them whether it may repeat a write. */
 import { statusOf } from '@cluster/grpc'
-import type { MvccErrorCode } from '@cluster/kv-store/v3'
+import type { MvccErrorCode } from '@cluster/kv-store'
 import { expect, it } from 'vitest'
 import type { MvccFailure } from '../replica/mvcc-replica.ts'
 import { grpcCodeName, toGrpcError } from './errors.ts'

@@ -1,7 +1,7 @@
 /** Maps the refusals of the store and the failures of the replica to etcd's errors. */
 import { type EtcdErrorName, etcdError } from '@cluster/etcd-api'
 import { GrpcError } from '@cluster/grpc'
-import type { MvccErrorCode, MvccRefusal } from '@cluster/kv-store/v3'
+import type { MvccErrorCode, MvccRefusal } from '@cluster/kv-store'
 import type { MvccFailure } from '../replica/mvcc-replica.ts'
 
 const refusals: Readonly<Record<MvccErrorCode, EtcdErrorName>> = {

@@ -15,7 +15,7 @@ import {
   statusOf,
 } from '@cluster/grpc'
 import type { Exchange, ResponseStream } from '@cluster/http'
-import { countedBytesMax, type MemoryBudget, processConnectionLimiter, statusText } from '@cluster/http/internal'
+import { countedBytesMax, type MemoryBudget, processConnectionLimiter, statusText } from '@cluster/http'
 import { describeError, type Logger } from '@cluster/prelude'
 import type { RouteHandler } from '../http/api-ports.ts'
 import { respondMethodNotAllowed, respondPlainError } from '../http/plain-answers.ts'

@@ -16,7 +16,7 @@ import type {
   PutRequest,
   RangeRequest,
   TxnRequest,
-} from '@cluster/kv-store/v3'
+} from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'
 import { requireKnown } from './errors.ts'
 

@@ -1,7 +1,7 @@
 /** The KV service (docs/rules/etcd-v3.md §4). */
 import { type EtcdResponseInit, etcdError, etcdMethods } from '@cluster/etcd-api'
 import type { ServerCall } from '@cluster/grpc'
-import { isReadOnly, type Operation, type OperationResult } from '@cluster/kv-store/v3'
+import { isReadOnly, type Operation, type OperationResult } from '@cluster/kv-store'
 import type { Service, V3Context } from './context.ts'
 import { toDeleteRange, toPut, toRange, toTxn, toTxnResponse } from './kv-codec.ts'
 import { createLargeResponses } from './large-responses.ts'

@@ -3,7 +3,7 @@ import { etcdMethods, keyValue } from '@cluster/etcd-api'
 import { GrpcError, type ServerCall } from '@cluster/grpc'
 import {
   type EncodedKeyValue,
-  encodedSizeMax,
+  encodedMvccSizeMax,
   isReadOnly,
   type KeyRange,
   type Operation,
@@ -11,7 +11,7 @@ import {
   type RangeRequest,
   type RangeResult,
   readsMaxOf,
-} from '@cluster/kv-store/v3'
+} from '@cluster/kv-store'
 import { serverLimits } from '../limits.ts'
 import { createCallQueue } from './call-queue.ts'
 import type { V3Context } from './context.ts'
@@ -32,7 +32,7 @@ export function createLargeResponses({ store, submit, header, timers }: V3Contex
   const nextTurn = (): Promise<void> => new Promise((resolve) => timers.nextTurn(resolve))
   const queue = createCallQueue(timers)
   const enqueue = (call: ServerCall, request: Operation, build: () => Promise<Uint8Array>): Promise<Uint8Array> =>
-    queue(call, build, encodedSizeMax(request))
+    queue(call, build, encodedMvccSizeMax(request))
   let turnBytes = 0
   let unqueuedKeys = 0
 

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import type { EtcdResponseInit } from '@cluster/etcd-api'
 import type { ServerCall } from '@cluster/grpc'
-import type { LeaseId } from '@cluster/kv-store/v3'
+import type { LeaseId } from '@cluster/kv-store'
 import { createCallQueue } from './call-queue.ts'
 import type { Service, V3Context } from './context.ts'
 import { toGrpcError } from './errors.ts'

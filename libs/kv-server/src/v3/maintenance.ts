@@ -1,7 +1,7 @@
 /** The Maintenance service (docs/rules/etcd-v3.md §8). */
 import { etcdError, etcdErrors } from '@cluster/etcd-api'
 import type { ServerCall } from '@cluster/grpc'
-import type { Alarm } from '@cluster/kv-store/v3'
+import type { Alarm } from '@cluster/kv-store'
 import { etcdVersion } from '../defaults.ts'
 import { alarmNames } from './alarms.ts'
 import { createCallQueue } from './call-queue.ts'

@@ -1,4 +1,4 @@
-import type { KeyRange, Lease, LeaseId, Operation } from '@cluster/kv-store/v3'
+import type { KeyRange, Lease, LeaseId, Operation } from '@cluster/kv-store'
 import fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import type { V3Permission } from '../auth/v3-state.ts'

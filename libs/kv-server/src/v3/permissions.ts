@@ -1,5 +1,5 @@
 /** Decides whether a user's roles allow a request (docs/rules/etcd-v3.md §9). Pure. */
-import type { KeyRange, LeaseId, MvccStore } from '@cluster/kv-store/v3'
+import type { KeyRange, LeaseId, MvccStore } from '@cluster/kv-store'
 import type { V3AuthState, V3Permission } from '../auth/v3-state.ts'
 import type { AccessRequest } from './access-request.ts'
 

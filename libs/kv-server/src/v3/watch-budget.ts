@@ -1,6 +1,6 @@
 /** Limits the memory of watchers: for each connection, and for the server. */
-import type { KeyRange } from '@cluster/kv-store/v3'
-import { getOrCreate } from '@cluster/prelude/internal'
+import type { KeyRange } from '@cluster/kv-store'
+import { getOrCreate } from '@cluster/prelude'
 import { serverLimits } from '../limits.ts'
 
 /** The share of one connection. */

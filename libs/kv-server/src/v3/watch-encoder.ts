@@ -3,8 +3,8 @@
  * three kinds of pieces, each encoded once for all watchers: the header, the watcher's ID, and the events.
  */
 import { etcdMethods } from '@cluster/etcd-api'
-import type { WatchEvent } from '@cluster/kv-store/v3'
-import { getOrCreate } from '@cluster/prelude/internal'
+import type { WatchEvent } from '@cluster/kv-store'
+import { getOrCreate } from '@cluster/prelude'
 import type { V3Context } from './context.ts'
 import { messageBytesMaxOf } from './settings.ts'
 

@@ -4,8 +4,8 @@
  */
 import { type EtcdRequest, type EtcdResponseInit, etcdError } from '@cluster/etcd-api'
 import { GrpcError, type ServerStream } from '@cluster/grpc'
-import type { MvccWatcher, WatchBatch, WatchEvent } from '@cluster/kv-store/v3'
-import { systemRandom } from '@cluster/prelude/system'
+import type { MvccWatcher, WatchBatch, WatchEvent } from '@cluster/kv-store'
+import { systemRandom } from '@cluster/prelude'
 import { serverLimits } from '../limits.ts'
 import type { V3Context } from './context.ts'
 import { grpcCodeName } from './errors.ts'

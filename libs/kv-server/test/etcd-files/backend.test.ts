@@ -1,7 +1,6 @@
 /** The buckets of docs/formats/etcd-files.md, in both directions. */
 import { createHash } from 'node:crypto'
-import { createStore } from '@cluster/kv-store/v2'
-import { createMvccStore, type MvccCommand } from '@cluster/kv-store/v3'
+import { createMvccStore, createStore, type MvccCommand } from '@cluster/kv-store'
 import { describe, expect, it } from 'vitest'
 import { createV3AuthReader, loadV3Auth, type V3AuthState } from '../../src/auth/v3-state.ts'
 import { readSnapshot, type StoresAtEntry } from '../../src/backups.ts'

@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { decodeKeyValue } from '@cluster/kv-store/v3'
+import { decodeKeyValue } from '@cluster/kv-store'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { BucketEntries } from '../../src/etcd-files/bolt-writer.ts'
 import { crc32c } from '../../src/etcd-files/crc32c.ts'

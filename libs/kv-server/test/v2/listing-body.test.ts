@@ -1,5 +1,5 @@
 import { escapeGoJson } from '@cluster/go-text'
-import { createStore, type Store } from '@cluster/kv-store/v2'
+import { createStore, type Store } from '@cluster/kv-store'
 import { describe, expect, it } from 'vitest'
 import { createDirectoryJsonBody } from '../../src/v2/listing-body.ts'
 

@@ -5,7 +5,7 @@ import {
   type Store,
   type StoreCommandResult,
   type Watcher,
-} from '@cluster/kv-store/v2'
+} from '@cluster/kv-store'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import { clockStartMs, commandArbitrary, pathArbitrary } from '@cluster/testing/support/store-commands'
 import fc from 'fast-check'

@@ -9,7 +9,7 @@ import type {
   StoreErrorCode,
   StoreErrorResult,
   StoreStats,
-} from '@cluster/kv-store/v2'
+} from '@cluster/kv-store'
 import { type ByteString, byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
 
 /** What the API answers: all of it but the header lines. */

@@ -1,6 +1,6 @@
 /** The KV service between the wire and the store: every field, the pages of large ranges, and the limits of size. */
 import { type EtcdApi, type EtcdRequestInit, keyValue } from '@cluster/etcd-api'
-import type { RangeRequest } from '@cluster/kv-store/v3'
+import type { RangeRequest } from '@cluster/kv-store'
 import { describe, expect, it, vi } from 'vitest'
 import { defaultV3Settings, messageBytesMaxOf, v3SettingsOf } from '../../src/v3/settings.ts'
 import { all, bytes, nextTurn, open } from './open-api.ts'

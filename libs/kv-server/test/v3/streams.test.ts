@@ -1,6 +1,6 @@
 /** The streams of the v3 API: progress, clients that read slowly, and what a stream leaves behind. */
 import { etcdMethods, keyValue } from '@cluster/etcd-api'
-import type { WatchBatch } from '@cluster/kv-store/v3'
+import type { WatchBatch } from '@cluster/kv-store'
 import { describe, expect, it, vi } from 'vitest'
 import { defaultV3Settings } from '../../src/v3/settings.ts'
 import { all, bytes, nextTurn, open, openSlowStream, settle, watch } from './open-api.ts'

@@ -1,5 +1,5 @@
 /** Collects the member's problems and metrics: disk space, slow flushes, overload, and state hashes that differ. */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import { ReplicaError } from '../errors.ts'
 import { createReplicaMetrics, type ReplicaMetrics } from '../metrics.ts'

@@ -2,8 +2,7 @@
  * Encodes commands into the ring to the consensus thread, in order, and routes each result to its caller. Commands
  * queue here while the ring is full, and are withdrawn when they time out or their caller has gone.
  */
-import { describeError } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert, describeError } from '@cluster/prelude'
 import { entryHeaderBytes, writeEntryHeader } from '../entry.ts'
 import type { ProposalCancellation, ProposalFailure, SettledProposal } from '../replica.ts'
 import type { ZeroCopyCommandCodec } from '../state-machine.ts'

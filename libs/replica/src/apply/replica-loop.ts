@@ -2,8 +2,7 @@
  * The event loop and the lifecycle of the apply thread, which is the application's own thread. It submits proposals to the
  * pipeline, and dispatches what the consensus thread sends, in slices of a few milliseconds.
  */
-import { describeError } from '@cluster/prelude'
-import { assert, msUntilWholeSecond } from '@cluster/prelude/internal'
+import { assert, describeError, msUntilWholeSecond } from '@cluster/prelude'
 import type { MemberId, Role } from '@cluster/raft'
 import type { Renewal } from '../consensus/lease-messages.ts'
 import { NotCommitted, rejectedByPeersError } from '../errors.ts'

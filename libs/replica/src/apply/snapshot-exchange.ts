@@ -2,8 +2,7 @@
  * Reads and writes the snapshot files of a transfer between members. The follower requests one part at a time, so a
  * lost part is requested again, and the leader never sends faster than the follower's disk writes.
  */
-import { describeError, type Logger } from '@cluster/prelude'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import { createSerialQueue, describeError, type Logger } from '@cluster/prelude'
 import type { Configuration, MemberId } from '@cluster/raft'
 import { decodeSnapshotMetadata } from '../entry.ts'
 import type { LogPosition, StoredSnapshot } from '../threads/messages.ts'

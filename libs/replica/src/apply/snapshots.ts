@@ -1,5 +1,5 @@
 /** The apply thread's work with snapshots: restores them, writes them periodically, and exchanges them with other members. */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { decodeSnapshotMetadata, type SnapshotMetadata } from '../entry.ts'
 import type { LogPosition } from '../threads/messages.ts'
 import type { ApplyThreadDeps } from './context.ts'

@@ -5,7 +5,7 @@
  * @see docs/decisions/013-replication.md for which thread owns which state
  */
 import type { Random } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { Raft, type RaftOptions } from '@cluster/raft'
 import type { UnflushedLogWrites } from '../threads/flush-wait.ts'
 import type {

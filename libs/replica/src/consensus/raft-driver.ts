@@ -1,5 +1,5 @@
 /** Drives a started `Raft`: routes ticks and messages to it and to the components around it, and carries out each `Ready`. */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import type { MemberId, Message, Raft, Ready, Role } from '@cluster/raft'
 import { decodeChange } from '@cluster/raft/internal'
 import type { ApplyToConsensusMessage, ConsensusToApplyMessage, LogPosition } from '../threads/messages.ts'

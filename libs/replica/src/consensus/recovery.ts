@@ -1,5 +1,5 @@
 /** Replays the log at start: relays its committed entries to the apply thread, and collects Raft's initial state. */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import type { Entry } from '@cluster/raft'
 import { encodeChange } from '@cluster/raft/internal'
 import { ByteArena } from '../byte-arena.ts'

@@ -1,5 +1,5 @@
 /** Runs Raft in a worker thread. The thread uses its event loop only if it listens for peers. */
-import { releaseMemoryWhenIdle, systemClock, systemRandom } from '@cluster/prelude/system'
+import { releaseMemoryWhenIdle, systemClock, systemRandom } from '@cluster/prelude'
 import { type ConsensusStageOptions, createConsensusStage } from '../consensus/consensus-part.ts'
 import { defaultTiming } from '../consensus/timing.ts'
 import { noopPeerTransport } from '../transport/peers.ts'

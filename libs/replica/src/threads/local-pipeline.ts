@@ -3,7 +3,7 @@
  * that cannot start threads. Each flush blocks the event loop.
  */
 import type { Random } from '@cluster/prelude'
-import { systemRandom } from '@cluster/prelude/system'
+import { systemRandom } from '@cluster/prelude'
 import type { Log, RecoveredLogState } from '@cluster/wal'
 import { type ConsensusStageOptions, createConsensusStage } from '../consensus/consensus-part.ts'
 import { systemTimers } from '../timers.ts'

@@ -2,7 +2,7 @@
  * The kinds of records in the rings. A record that is too large is sent in pieces through the same ring, in order, and
  * put together at the other end.
  */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import type { RingReader, RingWriter } from './ring.ts'
 
 /** The kinds of records. Numbers are little endian. */

@@ -3,7 +3,7 @@
  * in one block of memory, in the order in which they were written. They never wrap around its end, so each can be read
  * in place. Positions are byte counts modulo 2^32.
  */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import type { ThreadWaker } from './wake.ts'
 
 /** The memory of one ring: a head of control words, then the records. Shared between threads or not. */

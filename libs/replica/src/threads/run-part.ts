@@ -4,7 +4,7 @@
  *
  * @see docs/decisions/005-one-process-three-threads.md for what a wake-up costs
  */
-import { createMemoryReleaser, memoryCheckIntervalMs } from '@cluster/prelude/system'
+import { createMemoryReleaser, memoryCheckIntervalMs } from '@cluster/prelude'
 import type { LogFlushWaiter } from './flush-wait.ts'
 import type { PipelineStage } from './part.ts'
 import { sleepUntilWoken, waitForWakeAsync } from './wake.ts'

@@ -1,5 +1,5 @@
 /** The headers that open a stream between members, and the decision to accept it. Format: docs/formats/peer.md. */
-import type { FrameHeaders } from '@cluster/http/internal'
+import type { FrameHeaders } from '@cluster/http'
 import { isOlderIncarnation, originalIncarnationId } from '../incarnation.ts'
 import {
   hasLogRegressed,

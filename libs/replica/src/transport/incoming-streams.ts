@@ -1,5 +1,5 @@
 /** The streams from other members to this one: accepts or refuses them, and decodes their frames. */
-import type { FrameHeaders, FrameStreamAdmission } from '@cluster/http/internal'
+import type { FrameHeaders, FrameStreamAdmission } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import { type ProblemsByTopic, refoundedProblem } from '../problems.ts'

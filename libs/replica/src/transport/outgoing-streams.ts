@@ -2,10 +2,8 @@
  * The streams from this member to the others. Each peer gets one for entries, one for snapshots and one for everything
  * else, so that a vote or a heartbeat never waits behind data.
  */
-import type { PeerTls } from '@cluster/http'
-import type { FrameClientOptions, FrameSender } from '@cluster/http/internal'
-import { describeError } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import type { FrameClientOptions, FrameSender, PeerTls } from '@cluster/http'
+import { describeError, getOrCreate } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import {
   encodeRaftLogStateHeaders,

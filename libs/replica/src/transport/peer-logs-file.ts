@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { writeFileAtomic } from '@cluster/fs'
-import { createSerialQueue, tryOrUndefined } from '@cluster/prelude/internal'
+import { createSerialQueue, tryOrUndefined } from '@cluster/prelude'
 import * as v from 'valibot'
 import { PeerLogLossDetector, type ReportedLogPosition } from './peer-logs.ts'
 

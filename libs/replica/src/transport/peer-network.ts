@@ -1,4 +1,4 @@
-import type { openFrameStream } from '@cluster/http/internal'
+import type { openFrameStream } from '@cluster/http'
 
 /** The connections and the clock that the streams between members use. A simulation supplies its own. */
 export type PeerNetwork = {

@@ -1,4 +1,4 @@
-import { serveFrameStreams } from '@cluster/http/internal'
+import { serveFrameStreams } from '@cluster/http'
 import { emptyConfiguration } from '@cluster/raft/internal'
 import { expect, it, onTestFinished } from 'vitest'
 import { assertQuorumIsLost } from './probe-cluster.ts'

@@ -1,8 +1,7 @@
 /** `PeerTransport` over sockets: the peer port, and the streams in both directions. Format: docs/formats/peer.md. */
 import type { HttpListener, ListenAddress, PeerTls } from '@cluster/http'
-import { type FrameServerOptions, type JsonResponse, openFrameStream, serveFrameStreams } from '@cluster/http/internal'
-import { type LogFields, silentLogger } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { type FrameServerOptions, type JsonResponse, openFrameStream, serveFrameStreams } from '@cluster/http'
+import { getOrCreate, type LogFields, silentLogger } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import type { ProblemsByTopic } from '../problems.ts'
 import { systemTimers } from '../timers.ts'

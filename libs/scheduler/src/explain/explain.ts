@@ -1,6 +1,6 @@
 /** Explains a unit's placement: the verdict for each machine, and the state of the units that it waits for. */
 
-import { compareUtf8, partitionPoint } from '@cluster/prelude/internal'
+import { compareUtf8, partitionPoint } from '@cluster/prelude'
 import type { ClusterState, Machine, Unit } from '../model.ts'
 import { plannerOptionKeys, refuseUnknownKeys } from '../options.ts'
 import { createPlanner, createPlannerYielding, type Planner } from '../planner.ts'

@@ -1,5 +1,5 @@
 /** Finds `MachineOf=` cycles. No unit in one can be placed first (docs/rules/fleet.md trap 40). */
-import { compareUtf8, getOrCreate } from '@cluster/prelude/internal'
+import { compareUtf8, getOrCreate } from '@cluster/prelude'
 import type { Unit } from '../model.ts'
 
 /**

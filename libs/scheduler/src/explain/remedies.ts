@@ -1,7 +1,6 @@
 /** Suggests the smallest changes that would let an unplaced unit run. Each is checked with a dry run first. */
 
-import { isClusterError } from '@cluster/prelude'
-import { compareUtf8, groupBy } from '@cluster/prelude/internal'
+import { compareUtf8, groupBy, isClusterError } from '@cluster/prelude'
 import { matchGlob } from '@cluster/unit-file/internal'
 import type { DryRun } from '../dry-run.ts'
 import type { Amounts, ClusterChange, Machine, Unit } from '../model.ts'

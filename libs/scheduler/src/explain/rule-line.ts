@@ -1,6 +1,6 @@
 /** Finds the `[X-Fleet]` line of a unit file that explains why a machine cannot run the unit. */
 
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { type FleetRequirements, parseUnitFile } from '@cluster/unit-file'
 import { matchGlob, readRequirements } from '@cluster/unit-file/internal'
 import type { PlacementSettings } from '../model.ts'

@@ -1,5 +1,5 @@
 /** Finds the numbers for remedies: how large a machine would have to be, and how small a unit. */
-import { SetMultimap } from '@cluster/prelude/internal'
+import { SetMultimap } from '@cluster/prelude'
 import type { Amounts, Machine, Unit } from '../model.ts'
 import type { Planner } from '../planner.ts'
 import { addAmounts, amountOf, freeAmount, hardNeeds, megabyte, type Shortage, sumNeeds } from '../rules/resources.ts'

@@ -1,6 +1,6 @@
 /** What-if analysis: predicts the effect of drained, lost or added machines and of changed units. */
 
-import { assert, compareUtf8, getOrCreate } from '@cluster/prelude/internal'
+import { assert, compareUtf8, getOrCreate } from '@cluster/prelude'
 import type { DryRun } from '../dry-run.ts'
 import type { ClusterChange, ClusterState, Machine } from '../model.ts'
 import { createPlanner, type Planner } from '../planner.ts'

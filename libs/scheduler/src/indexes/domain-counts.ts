@@ -1,5 +1,5 @@
 /** Counts the instances of a group in a domain, for `MaxPer=`. A small group is scanned, and a large one indexed. */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import type { Machine } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import {

@@ -3,7 +3,7 @@
  * planning rarely compares strings. Only the cluster model writes the mutable fields.
  */
 
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8 } from '@cluster/prelude'
 import type { Amounts, Machine, Unit } from '../model.ts'
 import type { Domain } from '../rules/max-per.ts'
 import type { InternedRequirements } from './shape.ts'

@@ -2,7 +2,7 @@
  * Finds the globs that match a name without trying all of them. Globs without wildcards are looked up directly; the
  * others are grouped by their literal prefix.
  */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { matchGlob } from '@cluster/unit-file/internal'
 
 export type GlobIndex = ReturnType<typeof indexGlobs>

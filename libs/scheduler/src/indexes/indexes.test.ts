@@ -1,4 +1,4 @@
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8 } from '@cluster/prelude'
 import { matchGlob } from '@cluster/unit-file/internal'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'

@@ -3,7 +3,7 @@
  * way, so they cannot be kept sorted. Instead a tournament tree finds the first one. A
  * search only skips machines: the filters and scores decide among those that it finds.
  */
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import { domainOf } from '../rules/max-per.ts'
 import { amountOf, freeAmount } from '../rules/resources.ts'
 import type { InstanceGroup, MachineEntry, UnitEntry } from './entries.ts'

@@ -1,4 +1,4 @@
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8 } from '@cluster/prelude'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createMachineTable } from './machine-table.ts'

@@ -1,6 +1,6 @@
 /** The live machines, indexed by ID and load. Each metadata requirement has a load index of its matching machines. */
 
-import { compareUtf8, partitionPoint } from '@cluster/prelude/internal'
+import { compareUtf8, partitionPoint } from '@cluster/prelude'
 import { SchedulerError } from '../errors.ts'
 import type { Machine } from '../model.ts'
 import { checkMachine } from '../options.ts'

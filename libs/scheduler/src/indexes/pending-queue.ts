@@ -4,7 +4,7 @@
  * is then checked against only the machines that changed.
  */
 
-import { SetMultimap } from '@cluster/prelude/internal'
+import { SetMultimap } from '@cluster/prelude'
 import type { Policy } from '../policy.ts'
 import { compareByQueueOrder, type MachineEntry, type UnitEntry } from './entries.ts'
 import { createEntryHeap, type EntryHeap } from './entry-heap.ts'

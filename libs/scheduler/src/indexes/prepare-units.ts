@@ -1,6 +1,6 @@
 /** Converts the units of a cluster state into the planner's entries, and interns their globs and requirements. */
 
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8 } from '@cluster/prelude'
 import { SchedulerError } from '../errors.ts'
 import type { ClusterState, Unit } from '../model.ts'
 import { checkUnitData, rankOnlyOf } from '../options.ts'

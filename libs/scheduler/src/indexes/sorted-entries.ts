@@ -1,6 +1,6 @@
 /** A sorted list of units, stored in short chunks so that an insertion or removal shifts only one chunk. */
 
-import { compareUtf8, partitionPoint } from '@cluster/prelude/internal'
+import { compareUtf8, partitionPoint } from '@cluster/prelude'
 import { compareByName, type UnitEntry, type UnitOrder } from './entries.ts'
 
 const chunkMax = 512

@@ -3,7 +3,7 @@
  * machine or on none.
  */
 
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8 } from '@cluster/prelude'
 import type { ClusterState, Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import { compareByQueueOrder, type UnitEntry } from './entries.ts'

@@ -1,6 +1,6 @@
 /** All units by name, with a reverse index of `MachineOf=`, and the units' interned globs and requirements. */
 
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import type { Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import { portKeysMatching } from '../rules/ports.ts'

@@ -2,7 +2,7 @@
  * Where the groups are, and what that costs. The cost is a list of sums of squares, of which an earlier one outweighs
  * all later ones. They are whole numbers, so that rounding cannot make a circle of moves look like progress.
  */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
 import { domainOf } from '../rules/max-per.ts'

@@ -1,5 +1,5 @@
 /** `MaxPer=` during a rebalance. Unlike the other rules it depends on other machines, so its answers are not cached. */
-import { assert, getOrCreate } from '@cluster/prelude/internal'
+import { assert, getOrCreate } from '@cluster/prelude'
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { InstanceGroup } from '../indexes/entries.ts'
 import { domainOf } from '../rules/max-per.ts'

@@ -2,7 +2,7 @@
  * Puts moves into an order in which each of them breaks no rule. All rules but `MaxPer=` look at one machine only, so
  * their answers are cached for each set of groups that have entered or left that machine.
  */
-import { assert, getOrCreate } from '@cluster/prelude/internal'
+import { assert, getOrCreate } from '@cluster/prelude'
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
 import { lowestPriority, takesAll } from '../rules/move.ts'

@@ -1,5 +1,5 @@
 /** The checker's own count for `MaxPer=`. Like check-plan.ts, it shares no index with the planner. */
-import { compareUtf8, getOrCreate, groupBy, SetMultimap } from '@cluster/prelude/internal'
+import { compareUtf8, getOrCreate, groupBy, SetMultimap } from '@cluster/prelude'
 import type { ClusterState, Machine, Unit } from '../model.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
 import { anyDomain, type Domain, domainOf, domainWhileAbsent, keepsLostPlace, type ReachedLimit } from './max-per.ts'

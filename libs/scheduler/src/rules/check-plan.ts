@@ -3,7 +3,7 @@
  * examines each machine as a whole. Used by tests, and by callers that want to verify a plan.
  */
 
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8 } from '@cluster/prelude'
 import { applyTasks } from '../apply-tasks.ts'
 import type { Amounts, ClusterState, Machine, Unit } from '../model.ts'
 import { type CheckedOptions, checkMachine, checkOptions, checkUnitData, rankOnlyOf } from '../options.ts'

@@ -2,7 +2,7 @@
  * Derives the constraints that depend on more than a unit's own text: homes, moves, and the hold on a draining machine.
  * Each of them applies to all companions of a unit: the units that are tied to it by `MachineOf=`, in either direction.
  */
-import { compareUtf8, SetMultimap } from '@cluster/prelude/internal'
+import { compareUtf8, SetMultimap } from '@cluster/prelude'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { Machine, Unit, UnitConstraints, UnitMove } from '../model.ts'
 import { type DataFacts, findInheritedData } from './data-homes.ts'

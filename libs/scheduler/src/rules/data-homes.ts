@@ -1,5 +1,5 @@
 /** Finds the data that a unit takes over from other units. See docs/decisions/042-homes-belong-to-data.md. */
-import { compareUtf8, getOrCreate, groupBy, isPathWithin } from '@cluster/prelude/internal'
+import { compareUtf8, getOrCreate, groupBy, isPathWithin } from '@cluster/prelude'
 import { matchGlob, parseFleetName } from '@cluster/unit-file/internal'
 import type { Unit } from '../model.ts'
 

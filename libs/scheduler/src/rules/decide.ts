@@ -1,6 +1,6 @@
 /** Computes one plan from the cluster model, and applies it to the model. Rules: docs/rules/fleet.md §5.4. */
 
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8 } from '@cluster/prelude'
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
 import { runSync } from '../run-sync.ts'

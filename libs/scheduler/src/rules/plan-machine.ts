@@ -1,6 +1,6 @@
 /** Plans the agent's tasks from one machine's target and current units. Rules: docs/rules/fleet.md §6.3. */
 
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8 } from '@cluster/prelude'
 import type { CurrentAgentUnit, MachineTask, TargetUnit } from '../model.ts'
 import { checkPolicy } from '../options.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'

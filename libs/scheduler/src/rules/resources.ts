@@ -1,6 +1,6 @@
 /** Arithmetic and wording for the amounts that units need and machines have. */
 
-import { compareUtf8 } from '@cluster/prelude/internal'
+import { compareUtf8 } from '@cluster/prelude'
 import { SchedulerError } from '../errors.ts'
 import type { Amounts, Machine, Unit } from '../model.ts'
 

@@ -3,7 +3,7 @@
  * start a unit on the same machine, and users rarely write the option. Pure.
  */
 
-import { SetMultimap } from '@cluster/prelude/internal'
+import { SetMultimap } from '@cluster/prelude'
 import { triggeredUnitName, type UnitOption } from '@cluster/unit-file'
 import type { Unit } from '../model.ts'
 

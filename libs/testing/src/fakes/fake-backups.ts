@@ -9,7 +9,7 @@ import type {
   DataTask,
   DataTaskResult,
   Snapshot,
-} from '@cluster/rollout/internal'
+} from '@cluster/rollout'
 import { dataName } from '@cluster/unit-file/internal'
 import type { FakeSystemd } from './fake-systemd.ts'
 

@@ -3,32 +3,30 @@
 import type { Clock } from '@cluster/prelude'
 import type { FleetSettings, UnitEvaluation } from '@cluster/unit-file'
 import {
-  hasEnded,
-  type LoadableUnit,
-  SystemdError,
-  type UnitExit,
-  type UnitPorts,
-  type UnitRuntimeState,
-} from '@cluster/unit-manager'
-import {
   countStart,
   createFencer,
   createJobQueue,
   createUnitChangeEmitter,
   describeCondition,
+  hasEnded,
   isCleanMainExit,
+  type LoadableUnit,
   nextCalendarTime,
   nextElapse,
   noDependencies,
   type ServiceLifecycleSettings,
   type StartCount,
+  SystemdError,
   serviceAlreadyActiveMessage,
   shouldRestart,
   triggerNotLoadedMessage,
   type UnitDefinition,
+  type UnitExit,
   type UnitGraph,
+  type UnitPorts,
+  type UnitRuntimeState,
   unitTypeOf,
-} from '@cluster/unit-manager/internal'
+} from '@cluster/unit-manager'
 import type { FakeHost, FakeProcess } from './fake-host.ts'
 
 export type FakeUnit = {

@@ -5,7 +5,7 @@
  * `/nonexistent` do not exist while all others do, and timers elapse only when a test says so.
  */
 import type { Clock } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 import { hasEnded, type UnitExit, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
 
 import type { FakeHost } from './fake-host.ts'

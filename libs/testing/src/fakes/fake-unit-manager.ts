@@ -11,21 +11,19 @@ import { automaticPortRange, isInAutomaticPortRange, readAtMostOneFromText } fro
 import {
   hasEnded,
   type LoadableUnit,
-  SystemdError,
-  type UnitManager,
-  type UnitPorts,
-  type UnitRuntimeState,
-} from '@cluster/unit-manager'
-import {
   lastLogLines,
   portsAndHealthCheck,
   pullMissingImage,
   readUnitDefinition,
   requireManageableName,
+  SystemdError,
+  type UnitManager,
+  type UnitPorts,
+  type UnitRuntimeState,
   unitNameTakenError,
   unitReloadError,
   unitTypeOf,
-} from '@cluster/unit-manager/internal'
+} from '@cluster/unit-manager'
 
 import type { FakeMachine, FakeUnit, ParsedFakeUnitFile } from './fake-machine.ts'
 

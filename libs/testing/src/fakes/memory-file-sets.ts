@@ -1,6 +1,6 @@
 /** A machine's directories of `${FLEET_FILES}`, in memory. */
 import type { FileSetStorage } from '@cluster/fleet'
-import { readBytes } from '@cluster/http/internal/portable'
+import { readBytes } from '@cluster/http'
 
 type Entry = Omit<Parameters<FileSetStorage['write']>[1][number], 'content'> & {
   readonly content?: Uint8Array | undefined

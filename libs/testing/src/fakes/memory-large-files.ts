@@ -1,7 +1,7 @@
 /** A machine's copies of large files, in memory. */
 import type { LargeFileStorage } from '@cluster/fleet'
-import { readBytes } from '@cluster/http/internal/portable'
-import { sha256Hex } from '@cluster/rollout/internal'
+import { readBytes } from '@cluster/http'
+import { sha256Hex } from '@cluster/rollout'
 
 /** The storage of a test machine, with the means to fill its disk and to damage a copy. */
 export type MemoryLargeFiles = LargeFileStorage & {

@@ -1,17 +1,13 @@
 /** The fake {@link Kernel}: an in-memory model of a machine's network, for tests of code that uses that interface. */
 
 import {
-  desiredFirewallRules,
-  KernelChangeCoalescer,
-  renderIpBatchLine,
-  SimulatedNetworkStack,
-} from '@cluster/linux-net/internal'
-import {
   type CommandFailure,
+  desiredFirewallRules,
   emptyNetworkState,
   type FirewallBackend,
   type Kernel,
   type KernelChange,
+  KernelChangeCoalescer,
   type KernelPacketFilter,
   type NetworkCommand,
   type NetworkState,
@@ -21,7 +17,9 @@ import {
   type PacketDrops,
   planFirewallChanges,
   planOwnedObjectRemoval,
-} from '@cluster/linux-net/state'
+  renderIpBatchLine,
+  SimulatedNetworkStack,
+} from '@cluster/net-state'
 import { createHandle } from '@cluster/prelude'
 
 /** The fake kernel, with extra methods for tests. */

@@ -27,9 +27,18 @@ import {
   validateAbortSignal,
   validateWatchArguments,
 } from '@cluster/kv/internal'
-import { type Clock, createHandle, err, type Handle, isClusterError, ok, type Result } from '@cluster/prelude'
-import { compareUtf8, getOrCreate } from '@cluster/prelude/internal'
-import { systemClock } from '@cluster/prelude/system'
+import {
+  type Clock,
+  compareUtf8,
+  createHandle,
+  err,
+  getOrCreate,
+  type Handle,
+  isClusterError,
+  ok,
+  type Result,
+  systemClock,
+} from '@cluster/prelude'
 import { preconditionHolds } from './precondition.ts'
 
 /** The options of `createModelKv`. All are optional. */

@@ -3,7 +3,7 @@
  * must follow from these alone. So state that survives from an earlier term, or a stale response that is counted, is a
  * violation at once, whether or not data is lost later.
  */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import type { Configuration, Message, RaftStatus } from '@cluster/raft'
 import { hasMajority } from './checker.ts'
 import { violated } from './violation.ts'

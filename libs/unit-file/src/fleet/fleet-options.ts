@@ -1,8 +1,7 @@
 /** Reads the scheduling requirements in [X-Fleet] exactly as fleet 1.0 does (docs/rules/fleet.md §2.5 to §2.8). */
 
 import { goQuote } from '@cluster/go-text'
-import { err, ok, type Result } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { err, getOrCreate, ok, type Result } from '@cluster/prelude'
 import { compareBytes } from '../syntax/byte-text.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'

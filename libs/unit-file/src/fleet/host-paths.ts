@@ -1,5 +1,5 @@
 /** `CreateHostPath=`: the paths that a service needs on its machine. See docs/decisions/055-host-paths.md. */
-import { valueOr } from '@cluster/prelude/internal'
+import { valueOr } from '@cluster/prelude'
 import { expandSpecifiers, placeholderSpecifierContext } from '../names/specifiers.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { quoteWord } from '../syntax/words.ts'

@@ -1,5 +1,5 @@
 /** Reads the `[Install]` section of a single unit file. */
-import { valueOr } from '@cluster/prelude/internal'
+import { valueOr } from '@cluster/prelude'
 import { expandInstallSpecifiers, placeholderSpecifierContext } from '../names/specifiers.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { splitWords, unquotedWordSyntax } from '../syntax/words.ts'

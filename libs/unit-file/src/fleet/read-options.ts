@@ -3,8 +3,7 @@
  * docs/rules/unit-files.md §2; differences from fleet 1.0: docs/compatibility/fleet-v1.md.
  */
 
-import { err, ok, type Result } from '@cluster/prelude'
-import { valueOr } from '@cluster/prelude/internal'
+import { err, ok, type Result, valueOr } from '@cluster/prelude'
 import { byteStringOfText } from '../syntax/byte-text.ts'
 import {
   type AssignmentBlock,

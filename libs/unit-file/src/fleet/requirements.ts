@@ -3,7 +3,7 @@
  * the default `cluster` dialect fixes the bugs of fleet 1.0 that are listed there as traps 33 to 37.
  */
 
-import { valueOr } from '@cluster/prelude/internal'
+import { valueOr } from '@cluster/prelude'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedKeepEscapesSyntax, splitWords } from '../syntax/words.ts'
 import {

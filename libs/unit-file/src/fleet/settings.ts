@@ -3,7 +3,7 @@
  * which say where it may run. docs/writing-units.md describes each key.
  */
 
-import { valueOr } from '@cluster/prelude/internal'
+import { valueOr } from '@cluster/prelude'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { quotedKeepEscapesSyntax, relaxedEscapeWordSyntax, splitWords, type WordSyntax } from '../syntax/words.ts'
 import { parseBoolean, parseSize, parseTimeSpan } from '../values/scalars.ts'

@@ -1,6 +1,6 @@
 /** Finds syntax errors and likely mistakes in a unit file. fleetctl, fleetd and lint share these messages. */
 
-import { editDistance } from '@cluster/prelude/internal'
+import { editDistance } from '@cluster/prelude'
 import { isValidUtf8 } from '../syntax/byte-text.ts'
 import { knownOption, knownOptions } from '../syntax/known-options.ts'
 import {

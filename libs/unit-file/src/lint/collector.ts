@@ -1,5 +1,5 @@
 /** Keeps each file's most severe findings and counts the rest, so that a hostile file cannot exhaust memory. */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import type { LintSeverity } from './catalogue.ts'
 import type { LintFinding } from './finding.ts'
 

@@ -3,7 +3,7 @@
  * machines. Only MachineOf=, MachineID= and Global= ensure that they are co-located.
  */
 
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { checkRequirements } from '../fleet/check-requirements.ts'
 import { hasFleetUnitType } from '../fleet/fleet-name.ts'
 import type { FleetRequirements } from '../fleet/fleet-options.ts'

@@ -1,6 +1,6 @@
 /** Lint rules for commands: UF042 to UF055, UF120. Rules: docs/rules/unit-files.md §4.1, §4.2. */
 
-import { valueOr } from '@cluster/prelude/internal'
+import { valueOr } from '@cluster/prelude'
 import { portVariable, readFleetSettings } from '../fleet/settings.ts'
 import { truncateForMessage } from '../fleet/text-problems.ts'
 import { baseName } from '../names/path-text.ts'

@@ -3,7 +3,7 @@
  * docs/rules/unit-lint.md; catalogue.ts has the list.
  */
 
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import { compareBytes, encodeText } from '../syntax/byte-text.ts'
 import { applicationRules } from './application-rules.ts'
 import { lintCatalogue } from './catalogue.ts'

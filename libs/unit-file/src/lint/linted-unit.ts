@@ -1,6 +1,6 @@
 /** The input of lint rules: a parsed file with its assignments, and a unit made of a main file and drop-ins. */
 
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import { fileSetsDirectory, filesPlaceholder, secretSetsDirectory, secretsPlaceholder } from '../fleet/settings.ts'
 import { baseName } from '../names/path-text.ts'
 import { createSpecifierExpander, placeholderSpecifierContext, type SpecifierExpander } from '../names/specifiers.ts'

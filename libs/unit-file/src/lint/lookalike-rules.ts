@@ -1,6 +1,6 @@
 /** UF018: typographic spaces, quotes and dashes, pasted from web pages, which systemd does not recognize. */
 
-import { formatCodePoint } from '@cluster/prelude/internal'
+import { formatCodePoint } from '@cluster/prelude'
 import { knownOption } from '../syntax/known-options.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { relaxedEscapeWordSyntax } from '../syntax/words.ts'

@@ -1,5 +1,5 @@
 /** The ordering graph (After= and Before=) of the linted units. */
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 import { type DependencyName, dependenciesOf, dependencyNames, type LintedUnit } from './linted-unit.ts'
 import type { LintedUnitSet } from './rule.ts'
 

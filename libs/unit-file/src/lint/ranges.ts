@@ -1,5 +1,5 @@
 /** Maps offsets in logical lines to file positions, and builds edits. */
-import { getOrCreate, partitionPoint } from '@cluster/prelude/internal'
+import { getOrCreate, partitionPoint } from '@cluster/prelude'
 import {
   type AssignmentBlock,
   type InvalidLineBlock,

@@ -1,5 +1,5 @@
 /** "Did you mean" suggestions: the known word with the smallest edit distance, if it is close enough and unique. */
-import { editDistance } from '@cluster/prelude/internal'
+import { editDistance } from '@cluster/prelude'
 
 /** The known word that `text` is probably a typo of: within 1 to 3 edits (by length), or starting with `text`. */
 export function suggestWord(text: string, known: Iterable<string>): string | undefined {

@@ -1,7 +1,6 @@
 /** Parses and validates systemd unit names: `prefix[@instance].type`. docs/rules/unit-files.md §5. */
 
-import { type Brand, err, ok, type Result } from '@cluster/prelude'
-import { valueOr } from '@cluster/prelude/internal'
+import { type Brand, err, ok, type Result, valueOr } from '@cluster/prelude'
 import { byteLength } from '../syntax/byte-text.ts'
 import { wordSet } from '../syntax/words.ts'
 import { type EscapeError, escapeBytes, escapePath, unescapePath } from './escape.ts'

@@ -1,25 +1,13 @@
 /** A set of Quadlet files → services. Rules: docs/rules/quadlet.md §1, §2, §6, §8. */
 
-import { assert, getOrCreate, groupBy, nearestWord } from '@cluster/prelude/internal'
-import { parseUnitName } from '../names/unit-name.ts'
-import { warnOfNewerKeys, warnOfRootlessLines } from './machine-warnings.ts'
-import { serviceName } from './names.ts'
-import type { QuadletErrorKind, QuadletProblem } from './problem.ts'
-import { isError } from './problem.ts'
-import {
-  addError,
-  addProblem,
-  addSetting,
-  addWarning,
-  assignmentsSinceReset,
-  type Quadlet,
-  type QuadletType,
-  serviceSectionValue,
-  splitAssignmentWords,
-  type TranslateOptions,
-} from './quadlet.ts'
-import { quadletTypesByExtension } from './quadlet-types.ts'
 import { ensureSection, findSection, readSections, renameSection, renderSections, type Section } from './sections.ts'
+import { quadletTypesByExtension } from './quadlet-types.ts'
+import { addError, addProblem, addSetting, addWarning, assignmentsSinceReset, type Quadlet, type QuadletType, serviceSectionValue, splitAssignmentWords, type TranslateOptions } from './quadlet.ts'
+import { isError, type QuadletErrorKind, type QuadletProblem } from './problem.ts'
+import { serviceName } from './names.ts'
+import { warnOfNewerKeys, warnOfRootlessLines } from './machine-warnings.ts'
+import { parseUnitName } from '../names/unit-name.ts'
+import { assert, getOrCreate, groupBy, nearestWord } from '@cluster/prelude'
 
 /** A Quadlet file or drop-in. */
 export type QuadletFile = {

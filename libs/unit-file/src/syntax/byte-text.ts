@@ -5,7 +5,7 @@
  * Readers that count bytes work on a `ByteString`. The prelude's `byteStringOf` and `textOf` would lose such bytes.
  */
 import type { ByteString } from '@cluster/prelude'
-import { portableLatin1Codec, utf8SequenceLength } from '@cluster/prelude/internal'
+import { portableLatin1Codec, utf8SequenceLength } from '@cluster/prelude'
 
 const strictDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const encoder = new TextEncoder()

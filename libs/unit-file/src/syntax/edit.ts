@@ -2,7 +2,7 @@
  * Edits a unit file's source text: only the affected lines change, and everything else is preserved byte for byte.
  * systemd reads the result as the old file plus exactly that change. Rules: docs/rules/unit-files.md §13.
  */
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import { UnitFileError, type UnitFileErrorCode } from '../errors.ts'
 import { byteLength } from './byte-text.ts'
 import { knownOption } from './known-options.ts'

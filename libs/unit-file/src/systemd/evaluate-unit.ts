@@ -2,7 +2,7 @@
  * Evaluates a unit's files as systemd 252 does: the effective settings, the journal messages, and whether the unit
  * loads. The caller chooses the files and their order (load-unit.ts). Rules: docs/rules/unit-files.md §1.4, §4.4.
  */
-import { assert, getOrCreate } from '@cluster/prelude/internal'
+import { assert, getOrCreate } from '@cluster/prelude'
 import { UnitFileError } from '../errors.ts'
 import {
   createSpecifierExpander,

@@ -1,7 +1,6 @@
 /** Finds a unit's main file and its aliases on the search path. docs/rules/unit-files.md §5 (aliases), §7.2. */
 
-import { err, ok, type Result } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { err, getOrCreate, ok, type Result } from '@cluster/prelude'
 import { baseName } from '../names/path-text.ts'
 import {
   instantiableTypes,

@@ -2,7 +2,7 @@
  * Verifies a unit after all its files are read, as systemd 252 does. The first failing check decides. Rules:
  * docs/rules/unit-files.md §4.4.
  */
-import { valueOr } from '@cluster/prelude/internal'
+import { valueOr } from '@cluster/prelude'
 import { escapePath } from '../names/escape.ts'
 import { simplifyPath } from '../names/path-text.ts'
 import { isSliceName, pathOfUnitName, type UnitNameParts, type UnitType } from '../names/unit-name.ts'

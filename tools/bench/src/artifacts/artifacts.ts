@@ -9,7 +9,7 @@ import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFile
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { connectFleet, type FleetClient, isFleetApiError } from '@cluster/fleet-api'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 import type { BenchContext } from '../bench.ts'
 import { BenchError } from '../errors.ts'
 import { createMembers, fleetdSocket } from '../scale/members.ts'

@@ -1,7 +1,7 @@
 /** One machine of the overlay benchmarks: a process in a network namespace that serves its parent's IPC requests. */
 import { connect, createServer, type Server } from 'node:net'
 import { openUdpTunnel } from '@cluster/linux-net'
-import type { UdpTunnel, UdpTunnelOptions } from '@cluster/linux-net/state'
+import type { UdpTunnel, UdpTunnelOptions } from '@cluster/net-state'
 
 export type MachineRequest =
   | { readonly do: 'open-tunnel'; readonly options: UdpTunnelOptions & { readonly workerFile: string } }

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { type CommandResult, type Lab, type MachineCounters, machinePids, readCounters } from '@cluster/lab'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 
 export type Machine = Lab['machines'][number]
 

@@ -2,7 +2,7 @@
  * The measuring procedure. It is the same for every system, and knows none of them. Commands are typed on the leader,
  * unless a part says otherwise.
  */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { BenchError } from '../errors.ts'
 import { median } from '../statistics.ts'
 import {

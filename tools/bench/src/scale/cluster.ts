@@ -1,5 +1,5 @@
 /** Drives a cluster of members and agents on a testbed, and measures what its agents do in each phase. */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { buildRevision, createSourceTree } from '@cluster/rollout'
 import { readProcessUsage } from '../process-usage.ts'
 import {

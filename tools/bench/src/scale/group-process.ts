@@ -4,7 +4,7 @@
  */
 import { subscribe } from 'node:diagnostics_channel'
 import type { Socket } from 'node:net'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 import { connectJoinedAgent, type JoinOptions } from './joined-agent.ts'
 import { bootGroup, type MachineGroup, type MachineGroupOptions } from './machines.ts'
 

@@ -1,5 +1,5 @@
 /** What the agents of a cluster read, write and hear for each instance of an `apply`. */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { type ClusterOptions, driveCluster } from './cluster.ts'
 import { countEach, type OperationCounts } from './machines.ts'
 import type { Testbed } from './sites.ts'

@@ -1,26 +1,23 @@
 /** An agent's way to the store, as fleetd has it: its own certificate from a join, mutual TLS, and the loops of trust. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createKeyspace, fleetDefaults } from '@cluster/fleet'
-import { watchProbeIntervalMs } from '@cluster/fleet/internal'
+import { createKeyspace, fleetDefaults, watchProbeIntervalMs } from '@cluster/fleet'
 import { readReloadableTlsFiles } from '@cluster/http'
 import { connectEtcd } from '@cluster/kv-client'
-import { createSerialQueue } from '@cluster/prelude/internal'
-import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
-import { joinCluster, readJoinToken } from '@cluster/trust'
+import { systemClock as clock, createSerialQueue, systemRandom as random } from '@cluster/prelude'
 import {
   createFileCredentialStorage,
-  createMachineCsr,
-  openTrustManager,
-  resolveTrustDirectoryPaths,
-  writeMachineCredentials,
-} from '@cluster/trust/files'
-import {
   createHistoryTransport,
+  createMachineCsr,
   createStoreGuard,
+  joinCluster,
   openAgentHistory,
   openSeenHistoryFile,
-} from '@cluster/trust/internal'
+  openTrustManager,
+  readJoinToken,
+  resolveTrustDirectoryPaths,
+  writeMachineCredentials,
+} from '@cluster/trust'
 import type { ConnectMachine, MachineGroupOptions } from './machines.ts'
 
 export type JoinOptions = {

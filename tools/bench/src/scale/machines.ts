@@ -1,10 +1,17 @@
 /** Runs many fleetd in one process, each with its own store connection and a fake systemd. */
+
 import { once } from 'node:events'
 import type { Fleet, FleetConfig } from '@cluster/fleet'
 import type { Kv } from '@cluster/kv'
-import { type Clock, type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
-import { createSerialQueue } from '@cluster/prelude/internal'
-import { allowManyListeners } from '@cluster/prelude/system'
+import {
+  allowManyListeners,
+  type Clock,
+  createSerialQueue,
+  type Logger,
+  seededRandom,
+  silentLogger,
+  silentMeter,
+} from '@cluster/prelude'
 import { createFakeSystemd, startTestDaemon, type TestDaemon } from '@cluster/testing/internal'
 
 /** The members have the first indexes. */

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { closeSync, mkdirSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { connectFleet } from '@cluster/fleet-api'
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 import { endProcessSupervisor } from '@cluster/supervisor'
 import { machineIdOf, memberCount } from './machines.ts'
 

@@ -1,5 +1,5 @@
 /** Judges the history of a run. The lab's README states the rules. */
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import type { History, Metric, Request, Sample, Step } from './history.ts'
 import type { Machine } from './schedule.ts'
 import { findTrends, type Trend } from './trend.ts'

@@ -1,6 +1,6 @@
 /** The text of a run: a line for each step while it runs, and a report at its end. Times are UTC, as in the journals. */
 import { renderTable } from '@cluster/cli'
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import { trendRunMsMin, type Verdict, type Violation } from './check.ts'
 import type { History, Metric, Request, Span, Step } from './history.ts'
 import { median, type Trend } from './trend.ts'

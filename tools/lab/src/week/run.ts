@@ -1,7 +1,7 @@
 /** Runs the schedule on the deployed stack, under load, and records what happens. A failure does not end the run. */
 import { loadavg } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
-import { messageOf } from '@cluster/prelude/internal'
+import { messageOf } from '@cluster/prelude'
 import type { GuideLab } from '../../e2e-install/guide.ts'
 import { node } from '../../e2e-install/web-load.ts'
 import type { History, Request, Sample, Step } from './history.ts'

@@ -2,7 +2,7 @@
  * Whether memory, open files and the store's size are level over the second half of a run. Garbage and operations under
  * way double some of them for minutes, which would decide any slope. A leak raises the lowest value too, so that is judged.
  */
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import type { History, Metric, Sample } from './history.ts'
 import { agents } from './schedule.ts'
 

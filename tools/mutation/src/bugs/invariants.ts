@@ -388,10 +388,10 @@ export const invariantBugs: readonly PlantedBug[] = [
       'ARCHITECTURE.md',
       'Anything in the kernel is changed that does not carry our name, mark or route protocol.',
     ],
-    file: 'libs/internal/linux-net/src/state/ownership.ts',
+    file: 'libs/internal/net-state/src/ownership.ts',
     find: 'route.protocol !== ours && !adopted) return false',
     replace: 'route.protocol !== ours && adopted) return false',
-    test: ['libs/internal/linux-net/src/state/diff.test.ts', 'routes over other links go only'],
+    test: ['libs/internal/net-state/src/diff.test.ts', 'routes over other links go only'],
   },
   {
     name: 'pure-may-import-node',

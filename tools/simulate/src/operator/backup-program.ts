@@ -1,6 +1,7 @@
 /** The simulated `fleet-data backup`: one pass while the units run and, with `BackupMode=stop`, one while they are paused. */
+
 import type { Clock } from '@cluster/prelude'
-import type { DataFailure } from '@cluster/rollout/internal'
+import type { DataFailure } from '@cluster/rollout'
 import type { FakeBackups, FakeProcess, FakeProcessRequest, FakeSystemd } from '@cluster/testing/internal'
 
 export type BackupHost = {

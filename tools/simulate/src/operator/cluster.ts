@@ -1,10 +1,8 @@
 /** The simulated machines with their real fleetd, the store's quorum, and the faults of both. */
 
 import type { LargeFileOptions } from '@cluster/fleet'
-import type { FleetStoreMember } from '@cluster/fleet-api'
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
-import { createHandle } from '@cluster/prelude'
-import { waitForPendingYields } from '@cluster/prelude/system'
+import { createFleetClient, createInProcessTransport, type FleetStoreMember } from '@cluster/fleet-api'
+import { createHandle, waitForPendingYields } from '@cluster/prelude'
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import {
   connectToMembers,

@@ -1,6 +1,5 @@
 /** The random choices from which a script is drawn. */
-import { seededRandom } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert, seededRandom } from '@cluster/prelude'
 
 export type Draw = ReturnType<typeof createDraw>
 

@@ -2,7 +2,7 @@
 import { openSession } from '@cluster/cluster-view'
 import { createComputer, runFleetctl } from '@cluster/fleetctl/in-process'
 import type { Clock } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { match } from 'ts-pattern'
 import { checkAgreement } from '../oracle/agreement.ts'
 import { checkBackupCommand, checkSaved } from '../oracle/backups.ts'

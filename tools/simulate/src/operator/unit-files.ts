@@ -1,5 +1,5 @@
 /** Renders the settings of a `write` step as a unit file or a Quadlet file. */
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import type { Settings } from './script.ts'
 
 /** The one simulated program. Its flags, the settings in lower case, say how it behaves. */

@@ -1,6 +1,6 @@
 /** The simulated program: a server, a database or a job, depending on its flags and its unit. */
-import type { Clock } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+
+import { type Clock, getOrCreate } from '@cluster/prelude'
 import type { FakeProcess, FakeProcessRequest } from '@cluster/testing/internal'
 import type { DataDirectory, Process, ProcessEvent, WorkloadFlags } from '../oracle/observation.ts'
 import { parseSettings } from './script.ts'

@@ -1,5 +1,5 @@
 /** Checks each start of a database against the process that has last written its data. */
-import { SetMultimap } from '@cluster/prelude/internal'
+import { SetMultimap } from '@cluster/prelude'
 import {
   type Command,
   commandsSince,

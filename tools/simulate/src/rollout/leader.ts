@@ -2,14 +2,14 @@
  * The leader of a simulated cluster: fleetd's own planning and writing code for placement and rollouts, driven by events.
  * It can be deposed at any write. That write is then lost, takes effect, or arrives after the next leader has begun.
  */
-import { createRegistry } from '@cluster/fleet'
 import {
   createIncrementalPlan,
+  createRegistry,
   createRolloutPlanner,
   homesBeforeTask,
   planDataRecords,
   swapDataRecord,
-} from '@cluster/fleet/internal'
+} from '@cluster/fleet'
 import type { Write } from '@cluster/rollout'
 import { defaultPolicy, describeTaskReason } from '@cluster/scheduler'
 import { runSync } from '@cluster/scheduler/internal'

@@ -1,6 +1,5 @@
 /** What all parts of a simulated rollout share: time, randomness, the store with its view, and the machines' true state. */
-import { type ClusterView, createKeyspace, createRegistry } from '@cluster/fleet'
-import { createClusterViewReader } from '@cluster/fleet/internal'
+import { type ClusterView, createClusterViewReader, createKeyspace, createRegistry } from '@cluster/fleet'
 import type { Key, Kv, KvEntry, Precondition, Revision as StoreRevision } from '@cluster/kv'
 import { err, ok, seededRandom } from '@cluster/prelude'
 import type { Revision } from '@cluster/rollout'

@@ -1,6 +1,6 @@
 /** Simulated clients that write and read a few keys, and report each answer to the checker of the member's history. */
 import { type RunningReplica, submitCommand } from '@cluster/kv-server/internal/one-thread'
-import type { StoreCommand } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store'
 import type { Entry } from '@cluster/raft'
 import { readProposalTimeMs } from '@cluster/replica/internal'
 import { type Process, type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'

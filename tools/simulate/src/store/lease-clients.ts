@@ -3,7 +3,7 @@
  * (sometimes at the last moment), and then abandons it. A key must not expire while its holder may rely on it.
  */
 import { type RunningReplica, submitLeased } from '@cluster/kv-server/internal/one-thread'
-import type { StoreCommand } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store'
 import { type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'
 import type { CalledMachine } from './clients.ts'
 import type { History } from './history.ts'

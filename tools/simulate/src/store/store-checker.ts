@@ -1,6 +1,6 @@
 /** Checks the guarantees that clients of a replicated store have at any member. A violation ends the simulation. */
 import type { Replica } from '@cluster/kv-server/internal/one-thread'
-import type { Store, StoreCommand, StoreCommandResult, StoreEvent, StoreNode } from '@cluster/kv-store/v2'
+import type { Store, StoreCommand, StoreCommandResult, StoreEvent, StoreNode } from '@cluster/kv-store'
 import { violated } from '@cluster/testing/internal/sim'
 
 type KeyCommand = Exclude<StoreCommand, { kind: 'sync' }>

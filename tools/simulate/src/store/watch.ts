@@ -1,5 +1,5 @@
 /** A client that watches everything, and can resume at another member. */
-import type { Store, StoreEvent, Watcher } from '@cluster/kv-store/v2'
+import type { Store, StoreEvent, Watcher } from '@cluster/kv-store'
 import { violated } from '@cluster/testing/internal/sim'
 import type { StoreChecker } from './store-checker.ts'
 

@@ -1,5 +1,5 @@
 /** fleetd's HTTP API, from its table of routes and the OpenAPI document that fleetd serves. */
-import { type Route, type RoutePermission, routes } from '@cluster/fleet-api/internal'
+import { type Route, type RoutePermission, routes } from '@cluster/fleet-api'
 import { blocks, code, escapeText, fence, groupBy, type Page, table } from '../page.ts'
 
 /** The part of JSON Schema that the document uses. */

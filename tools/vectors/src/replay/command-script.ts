@@ -1,6 +1,6 @@
 /** Plays one recorded file of command lines against a fresh server. Form: tools/vectors/README.md. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { requireBuilt } from '../programs.ts'
 import { isJsonObject, objectIn, objectsIn, type RecordedCase } from '../recorded-cases.ts'
 import type { Difference } from '../vector-set.ts'

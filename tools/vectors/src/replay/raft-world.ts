@@ -3,7 +3,7 @@
  * setting says how a `Ready` is processed: all at once (`whole`, `single`), or with disk writes and applies completing
  * separately (`async`).
  */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import {
   type Entry,
   type HardState,

@@ -2,8 +2,7 @@
  * Recorded from flannel v0.9.1 and v0.28.9: the leases of a network → what a starting daemon does to the store, and
  * keys and values → leases → keys and values.
  */
-import { type Random, seededRandom } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert, type Random, seededRandom } from '@cluster/prelude'
 import {
   type AllocationState,
   type AllocationStep,

@@ -1,5 +1,5 @@
 /** Recorded from systemd 252: one assignment in an otherwise good unit → the value it keeps, or its complaint. */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { evaluateUnit, type UnitEvaluation } from '@cluster/unit-file'
 import {
   type KnownOption,

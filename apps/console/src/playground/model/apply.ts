@@ -1,5 +1,6 @@
 /** `fleetctl apply` for files in memory. */
-import type { FleetClient } from '@cluster/fleet-api/browser'
+
+import type { FleetClient } from '@cluster/fleet-api'
 import { commitRevision } from '@cluster/fleet-ops/internal'
 import { buildRevision, createSourceTree } from '@cluster/rollout'
 

@@ -1,6 +1,5 @@
 /** What a person can do to a playground, and a script of such controls as the fragment of a link. */
-import { err, ok, type Result } from '@cluster/prelude'
-import { portableLatin1Codec } from '@cluster/prelude/internal'
+import { err, ok, portableLatin1Codec, type Result } from '@cluster/prelude'
 import * as v from 'valibot'
 
 export const sceneNames = ['shop', 'update', 'lost-zone', 'reboots', 'large', 'empty'] as const

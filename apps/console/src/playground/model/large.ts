@@ -2,9 +2,8 @@
  * 1,000 machines and 10,000 units. One machine has a real fleetd, with the engine and the API. The others are stubs
  * that only write their keys: they run the units that are placed on them, and know no global units, orders or logs.
  */
-import { createKeyspace, createRegistry } from '@cluster/fleet'
-import { defaultPrefix, engineVersion } from '@cluster/fleet/internal'
-import type { AgentUnitReport } from '@cluster/fleet-api/browser'
+import { createKeyspace, createRegistry, defaultPrefix, engineVersion } from '@cluster/fleet'
+import type { AgentUnitReport } from '@cluster/fleet-api'
 import { hashOptions, readOptionsOrEmpty, type UnitFailureKind } from '@cluster/unit-file'
 import { service } from './shop.ts'
 import { capacityOf, type Host, type HostSpec, machineIdOf, type World } from './world.ts'

@@ -1,5 +1,5 @@
 /** The controls that make sense at the moment, as the entries of menus. */
-import { escapeControlCharacters, groupBy } from '@cluster/prelude/internal'
+import { escapeControlCharacters, groupBy } from '@cluster/prelude'
 import type { Control } from './controls.ts'
 import type { Host } from './world.ts'
 

@@ -1,8 +1,15 @@
 /** A scene of real daemons, its controls, and a virtual clock that can follow real time. */
-import type { FleetClient } from '@cluster/fleet-api/browser'
-import { createFleetClient, type FleetTransport, type Route, routes } from '@cluster/fleet-api/internal'
-import { type Clock, createHandle, describeError, type Handle } from '@cluster/prelude'
-import { assert, createSerialQueue, escapeControlCharacters } from '@cluster/prelude/internal'
+import type { FleetClient } from '@cluster/fleet-api'
+import { createFleetClient, type FleetTransport, type Route, routes } from '@cluster/fleet-api'
+import {
+  assert,
+  type Clock,
+  createHandle,
+  createSerialQueue,
+  describeError,
+  escapeControlCharacters,
+  type Handle,
+} from '@cluster/prelude'
 import { applyFiles, type Files } from './apply.ts'
 import { type Control, type SceneName, type Script, sceneNames, waitMsMax } from './controls.ts'
 import { type MenuEntry, type MenuName, menuEntries, repairEntries } from './menus.ts'

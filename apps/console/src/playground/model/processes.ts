@@ -2,9 +2,9 @@
  * What the programs of the playground's units do, since the fake systemd starts none: they log, use some memory, take a
  * moment to become ready, and fail if their unit file names a host below `.invalid`.
  */
+
 import type { FleetOptions } from '@cluster/fleet'
-import type { Clock } from '@cluster/prelude'
-import { createChannel, getOrCreate } from '@cluster/prelude/internal'
+import { type Clock, createChannel, getOrCreate } from '@cluster/prelude'
 import type { FakeSystemd, HealthScript } from '@cluster/testing/internal'
 import { type JournalEntry, SystemdError } from '@cluster/unit-manager'
 import { simulateUsage } from './usage.ts'

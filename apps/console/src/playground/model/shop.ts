@@ -1,5 +1,5 @@
 /** A web shop on nine machines in three zones. */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { applyFiles, type Files } from './apply.ts'
 import { capacityOf, type HostSpec, machineIdOf, type World } from './world.ts'
 

@@ -1,13 +1,16 @@
 /** The machines of a playground, their store, and the clients of its users. */
 
 import type { FleetConfig, FleetOptions, StoreMembers } from '@cluster/fleet'
-import { FleetApiError, type FleetClient } from '@cluster/fleet-api/browser'
-import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
-import { createMessageSocketPair } from '@cluster/http/internal/portable'
-import { createHandle } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
-import { waitForPendingYields } from '@cluster/prelude/system'
-import { sha256Hex } from '@cluster/rollout/internal'
+import {
+  createFleetClient,
+  createInProcessTransport,
+  FleetApiError,
+  type FleetClient,
+  type FleetTransport,
+} from '@cluster/fleet-api'
+import { createMessageSocketPair } from '@cluster/http'
+import { createHandle, getOrCreate, waitForPendingYields } from '@cluster/prelude'
+import { sha256Hex } from '@cluster/rollout'
 import {
   advanceUntilSettled,
   createFakeSystemd,

@@ -1,6 +1,6 @@
 /** CodeMirror for unit files. Tab is not bound, so it moves the focus on as everywhere else. */
 import { decodeExactText, type ValueOf } from '@cluster/cluster-view'
-import { formatCodePoint } from '@cluster/prelude/internal'
+import { formatCodePoint } from '@cluster/prelude'
 import { defaultKeymap, history, historyKeymap } from '@codemirror/commands'
 import { lintKeymap, setDiagnostics } from '@codemirror/lint'
 import { Annotation, EditorState, Transaction } from '@codemirror/state'

@@ -1,6 +1,6 @@
 import './events.css'
 import type { EventRow } from '@cluster/cluster-view'
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import { getRouteApi, Link } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { useDebounced } from '../../data/use-debounced.ts'

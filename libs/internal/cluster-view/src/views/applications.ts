@@ -1,5 +1,6 @@
 /** The applications, and how far the update of each has come. */
-import type { ApplicationStatus } from '@cluster/fleet-api/browser'
+
+import type { ApplicationStatus } from '@cluster/fleet-api'
 import {
   compareNames,
   countReady,

@@ -3,9 +3,8 @@
  * same cause share a row.
  */
 
-import type { ClusterProblem, ProblemKind } from '@cluster/fleet-ops/internal'
-import { compareNames, joinTruncated } from '@cluster/fleet-ops/internal'
-import { groupBy } from '@cluster/prelude/internal'
+import { type ClusterProblem, compareNames, joinTruncated, type ProblemKind } from '@cluster/fleet-ops/internal'
+import { groupBy } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import type { Cluster } from '../cluster.ts'
 import { showRemedy } from '../remedy.ts'

@@ -1,8 +1,8 @@
 /** A draft of a unit file: its lint findings, its diff, and whether it can be saved. */
-import type { ApplicationStatus } from '@cluster/fleet-api/browser'
+
+import type { ApplicationStatus } from '@cluster/fleet-api'
 import { isTemplate, pluralize, quadletSuffix, readSourceChange, shellQuoted } from '@cluster/fleet-ops/internal'
-import { groupOf } from '@cluster/rollout'
-import { isResolvedByApply } from '@cluster/rollout/internal'
+import { groupOf, isResolvedByApply } from '@cluster/rollout'
 import { hashOptions, type LintFinding, lintUnit, parseUnitFile, renderOptions } from '@cluster/unit-file'
 import { checkStandaloneUnit, checkUnitName, readOptions, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import { applyPatch, createTwoFilesPatch, structuredPatch } from 'diff'

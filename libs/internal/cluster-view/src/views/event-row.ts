@@ -1,7 +1,7 @@
 /** An entry of the event log as a sentence with a tone. */
 
-import type { EventFact, RecordedEvent } from '@cluster/fleet-api/browser'
-import { eventSentence } from '@cluster/fleet-api/internal'
+import type { EventFact, RecordedEvent } from '@cluster/fleet-api'
+import { eventSentence } from '@cluster/fleet-api'
 import type { Cluster } from '../cluster.ts'
 import type { Tone } from '../status.ts'
 import { shortUnitName } from '../text.ts'

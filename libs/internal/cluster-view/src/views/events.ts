@@ -1,7 +1,6 @@
 /** The event log, newest first: one page of it, which follows new events. */
 
-import type { RecordedEvent } from '@cluster/fleet-api/browser'
-import { lastTimeOf } from '@cluster/fleet-api/internal'
+import { lastTimeOf, type RecordedEvent } from '@cluster/fleet-api'
 import { compareNames, followEvents, shellQuoted } from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
 import { shortUnitName } from '../text.ts'

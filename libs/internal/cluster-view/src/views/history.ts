@@ -1,7 +1,8 @@
 /** The revisions of an application, newest first, and the changed lines of one of them. */
-import type { ApplicationHistoryEntry, ApplicationStatus } from '@cluster/fleet-api/browser'
+
+import type { ApplicationHistoryEntry, ApplicationStatus } from '@cluster/fleet-api'
 import { formatAge, joinTruncated, type OpsContext, readSourceChange, shellQuoted } from '@cluster/fleet-ops/internal'
-import { historyLength, rollbackTarget } from '@cluster/rollout/internal'
+import { historyLength, rollbackTarget } from '@cluster/rollout'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { describeCause } from '../rollout-progress.ts'

@@ -1,6 +1,7 @@
 /** A log as a file, in the format of `fleetctl logs`. Each value holds the next piece of its text. */
+
 import { findLogHost, formatJournalShort } from '@cluster/fleet-ops/internal'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { type LogQuery, planLog } from '../log-query.ts'
 import { formatCount } from '../text.ts'
 import type { View } from '../view.ts'

@@ -5,10 +5,9 @@
  * The stream is closed while the session is paused, and for a moment when units write faster than a page can show. It is
  * then opened again at the last lines. So the screen stays current, and its cost to the cluster is bounded.
  */
-import { isFleetApiError, isTransientError } from '@cluster/fleet-api/browser'
-import { createRepeatFilter } from '@cluster/fleet-api/internal'
+import { createRepeatFilter, isFleetApiError, isTransientError } from '@cluster/fleet-api'
 import { resolveMirroredName } from '@cluster/fleet-ops/internal'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger } from '@cluster/prelude'
 import type { Cluster } from '../cluster.ts'
 import type { LogBatch, LogStatus } from '../log-buffer.ts'
 import { createFloodDetector } from '../log-flood.ts'

@@ -3,9 +3,9 @@
  * only, never on its state. Global units are not on the map, because they would be on every card.
  */
 
-import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
+import type { FleetKnownMachine } from '@cluster/fleet-api'
 import { compareNames, findStoreMembers, isMachineUp, joinTruncated } from '@cluster/fleet-ops/internal'
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import { architectureKey } from '@cluster/scheduler/internal'
 import type { Cluster } from '../cluster.ts'
 import { machineStatus, type Status } from '../status.ts'

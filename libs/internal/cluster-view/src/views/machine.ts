@@ -1,5 +1,6 @@
 /** One machine: what runs on it, and how far its drain has come. */
-import { type FleetKnownMachine, isHealthyStatus } from '@cluster/fleet-api/browser'
+
+import { type FleetKnownMachine, isHealthyStatus } from '@cluster/fleet-api'
 import {
   compareNames,
   createDrainCheck,

@@ -1,7 +1,8 @@
 /** The list of machines, with what can be done to a selection. */
-import { type FleetKnownMachine, isHealthyStatus } from '@cluster/fleet-api/browser'
+
+import { type FleetKnownMachine, isHealthyStatus } from '@cluster/fleet-api'
 import { compareNames, formatAge, isMachineUp } from '@cluster/fleet-ops/internal'
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'

@@ -1,5 +1,5 @@
 /** The DNS names of the cluster, and the instances that each resolves to. */
-import type { ClusterName } from '@cluster/fleet-api/browser'
+import type { ClusterName } from '@cluster/fleet-api'
 import { compareNames } from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'

@@ -1,7 +1,13 @@
 /** The overview: whether a person must do something. Its verdict is that of `fleetctl status`. */
-import { isQuorumUnknown } from '@cluster/fleet-api/browser'
-import type { ClusterProblem } from '@cluster/fleet-ops/internal'
-import { compareNames, formatAge, joinTruncated, waitForRebootText } from '@cluster/fleet-ops/internal'
+
+import { isQuorumUnknown } from '@cluster/fleet-api'
+import {
+  type ClusterProblem,
+  compareNames,
+  formatAge,
+  joinTruncated,
+  waitForRebootText,
+} from '@cluster/fleet-ops/internal'
 import { explain, findRemedies, remedyText } from '@cluster/scheduler'
 import type { Cluster } from '../cluster.ts'
 import { firstSteps } from '../first-steps.ts'

@@ -1,7 +1,7 @@
 /** Completes what a person types into a what-if question. */
-import type { Question } from '@cluster/fleet-ops/internal'
-import { compareNames, isTemplate, parseQuestions } from '@cluster/fleet-ops/internal'
-import { groupBy } from '@cluster/prelude/internal'
+
+import { compareNames, isTemplate, parseQuestions, type Question } from '@cluster/fleet-ops/internal'
+import { groupBy } from '@cluster/prelude'
 import type { Cluster } from '../cluster.ts'
 import { countOf, labelTexts, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'

@@ -1,5 +1,6 @@
 /** The moves that would even out the load, or those of the rebalance that is under way. fleetd makes the plan. */
-import type { FleetRebalancePlan } from '@cluster/fleet-api/browser'
+
+import type { FleetRebalancePlan } from '@cluster/fleet-api'
 import { compareNames, defaultRebalanceMoves, findOpenRebalanceMoves, isMachineUp } from '@cluster/fleet-ops/internal'
 import { inSteps } from '../action-effects.ts'
 import type { Action } from '../actions.ts'

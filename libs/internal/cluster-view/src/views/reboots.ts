@@ -1,5 +1,6 @@
 /** The reboot queue: which machine has the slot, and why the others wait. */
-import type { FleetReboot } from '@cluster/fleet-api/browser'
+
+import type { FleetReboot } from '@cluster/fleet-api'
 import { formatAge, joinTruncated } from '@cluster/fleet-ops/internal'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'

@@ -1,5 +1,6 @@
 /** The names of secrets, and where they go. The API has no route that returns a value. */
-import type { FleetSecrets } from '@cluster/fleet-api/browser'
+
+import type { FleetSecrets } from '@cluster/fleet-api'
 import { compareNames, formatAge } from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout'
 import { bounded } from '../bounded.ts'

@@ -1,10 +1,6 @@
 /** The store: how many members may fail, and the certificates and backups that go with it. */
-import {
-  canAcknowledge,
-  type FleetStoreMember,
-  type FleetStoreMembership,
-  isQuorumUnknown,
-} from '@cluster/fleet-api/browser'
+
+import { canAcknowledge, type FleetStoreMember, type FleetStoreMembership, isQuorumUnknown } from '@cluster/fleet-api'
 import {
   assessCluster,
   describeFaultTolerance,

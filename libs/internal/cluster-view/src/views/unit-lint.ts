@@ -1,5 +1,6 @@
 /** The errors and warnings of `fleetctl lint` for the stored text of a unit. */
-import type { FleetUnit } from '@cluster/fleet-api/browser'
+
+import type { FleetUnit } from '@cluster/fleet-api'
 import { storedUnitSource } from '@cluster/fleet-ops/internal'
 import { lintUnit } from '@cluster/unit-file'
 import { countOf } from '../text.ts'

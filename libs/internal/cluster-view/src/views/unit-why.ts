@@ -1,5 +1,6 @@
 /** Why each machine can or cannot run a unit, grouped by the line that decides. A machine is in every group that applies. */
-import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
+
+import type { FleetKnownMachine } from '@cluster/fleet-api'
 import {
   adviseOnData,
   findUnitsWithData,
@@ -12,7 +13,7 @@ import {
   storedUnitSource,
   unprotectedText,
 } from '@cluster/fleet-ops/internal'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import { type Explanation, explain, type PlacementVerdict } from '@cluster/scheduler'
 import { createDecidingLineFinder, verdictText } from '@cluster/scheduler/internal'

@@ -1,5 +1,5 @@
 /** One unit as the stream has it: its state, its text and its relatives. Nothing here asks the planner. */
-import type { FleetUnit, UnitStatusKind } from '@cluster/fleet-api/browser'
+import type { FleetUnit, UnitStatusKind } from '@cluster/fleet-api'
 import {
   compareNames,
   describeTransfer,

@@ -1,7 +1,7 @@
 /** The list of units: instances under their template, and a global unit as one row. */
 
 import { compareNames, createLoadOnlyCheck, formatAge } from '@cluster/fleet-ops/internal'
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'

@@ -2,8 +2,8 @@
  * What units and machines use, as `fleetctl top` shows it, with the history since the reader began to look. Only the
  * machines of the selection are asked, and only while the view is subscribed and the session is not paused.
  */
-import type { FleetClient } from '@cluster/fleet-api/browser'
-import { usageMachinesMax } from '@cluster/fleet-api/internal'
+
+import { type FleetClient, usageMachinesMax } from '@cluster/fleet-api'
 import {
   byMemoryInUse,
   compareNames,
@@ -12,7 +12,7 @@ import {
   shellQuoted,
   type UsageRates,
 } from '@cluster/fleet-ops/internal'
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import type { Cluster } from '../cluster.ts'
 import type { Notice } from '../status.ts'
 import { shortUnitName } from '../text.ts'

@@ -1,7 +1,8 @@
 /** The rows of the overview for work in progress, which is no problem. */
-import type { ApplicationStatus } from '@cluster/fleet-api/browser'
+
+import type { ApplicationStatus } from '@cluster/fleet-api'
 import { countReady, instancesOf, joinTruncated } from '@cluster/fleet-ops/internal'
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import type { Cluster } from '../cluster.ts'
 import { rebootStages, rebootText } from '../reboot-text.ts'
 import { progressOf } from '../rollout-progress.ts'

@@ -1,10 +1,9 @@
 /** What the cluster has already: networks to join, and data that a renamed service or directory must not lose. */
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import type { ClusterUnits } from '@cluster/unit-file/internal'
-import { applicationKey, createdResourceName, findLocalData, readRequirements } from '@cluster/unit-file/internal'
-import type { Project } from '../load/load-project.ts'
-import type { Mount } from '../load/mounts.ts'
-import type { Problems } from '../problem.ts'
+import { type Problems } from '../problem.ts'
+import { type Mount } from '../load/mounts.ts'
+import { type Project } from '../load/load-project.ts'
+import { applicationKey, createdResourceName, findLocalData, readRequirements, type ClusterUnits } from '@cluster/unit-file/internal'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 
 /** The labels that Compose gives each container. Programs such as Traefik read them, and so does this module. */
 export const composeLabels = { project: 'com.docker.compose.project', service: 'com.docker.compose.service' } as const

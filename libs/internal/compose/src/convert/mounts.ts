@@ -1,5 +1,5 @@
 /** Converts a service's `volumes`, `secrets` and `configs`. */
-import { isPathWithin } from '@cluster/prelude/internal'
+import { isPathWithin } from '@cluster/prelude'
 import { canHoldData } from '@cluster/unit-file/internal'
 import { joinPath, readBytes, resolvePath } from '../directory.ts'
 import type { Mount } from '../load/mounts.ts'

@@ -1,6 +1,6 @@
 /** Building blocks that turn YAML nodes into typed values. A reader reports what is wrong, and then returns nothing. */
 import { parseGoDuration } from '@cluster/go-text'
-import { nearestWord } from '@cluster/prelude/internal'
+import { nearestWord } from '@cluster/prelude'
 import type { Place, Problems } from '../problem.ts'
 import type { Value } from '../value.ts'
 import type { YamlNode } from './yaml-nodes.ts'

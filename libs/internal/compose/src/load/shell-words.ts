@@ -1,5 +1,5 @@
 /** Splits a `command` or `entrypoint` that is written as one string. Compose runs no shell, and expands nothing. */
-import { partitionPoint } from '@cluster/prelude/internal'
+import { partitionPoint } from '@cluster/prelude'
 import type { Problems } from '../problem.ts'
 import type { Value } from '../value.ts'
 

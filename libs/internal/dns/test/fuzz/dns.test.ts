@@ -1,5 +1,4 @@
-import { seededRandom, silentLogger } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
+import { seededRandom, silentLogger, systemClock } from '@cluster/prelude'
 import { fuzz } from '@cluster/testing/support/fuzz'
 import dnsPacket from 'dns-packet'
 import { expect } from 'vitest'

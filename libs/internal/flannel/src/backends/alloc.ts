@@ -1,5 +1,5 @@
 /** alloc: only gives out subnets, and moves no packets. docs/rules/flannel.md §7.4 */
-import { emptyNetworkState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/net-state'
 import type { Backend } from './backend.ts'
 
 /** The alloc backend. */

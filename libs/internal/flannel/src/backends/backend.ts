@@ -1,6 +1,6 @@
 /** The interface of the four backends. A backend computes the kernel state that carries packets to its peers. Pure. */
 
-import type { Link, NetworkState } from '@cluster/linux-net/state'
+import type { Link, NetworkState } from '@cluster/net-state'
 import type { JsonValue } from '@cluster/prelude'
 import type { Ip4, LeaseAttributes, Net4 } from '@cluster/subnet'
 import type { ProblemWithHint } from '../errors.ts'

@@ -1,5 +1,5 @@
 /** host-gw backend: peers on the same link are the gateways. No tunnel, full MTU. docs/rules/flannel.md §7.3 */
-import { emptyNetworkState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/net-state'
 import type { Backend } from './backend.ts'
 
 /** The host-gw backend. */

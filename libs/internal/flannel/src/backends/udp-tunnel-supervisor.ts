@@ -1,6 +1,6 @@
 /** Supervises the udp tunnel: if it fails, reopens it with the same peers. */
 
-import type { UdpTunnel } from '@cluster/linux-net/state'
+import type { UdpTunnel } from '@cluster/net-state'
 import { backoffMs, createHandle, isClusterError, jitteredBackoffMs } from '@cluster/prelude'
 import { formatIp4, type Net4 } from '@cluster/subnet'
 import { FlannelError } from '../errors.ts'

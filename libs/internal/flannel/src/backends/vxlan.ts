@@ -2,7 +2,7 @@
  * The vxlan backend: the kernel's VXLAN device reaches each peer through a route, a neighbour entry and an FDB entry.
  * docs/rules/flannel.md §7.2
  */
-import { emptyNetworkState, type ForwardingEntry, type Link, type NetworkState } from '@cluster/linux-net/state'
+import { emptyNetworkState, type ForwardingEntry, type Link, type NetworkState } from '@cluster/net-state'
 import type { JsonValue } from '@cluster/prelude'
 import type { VxlanOptions } from '@cluster/subnet'
 import { formatIp4 } from '@cluster/subnet'

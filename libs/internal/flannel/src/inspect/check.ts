@@ -1,6 +1,6 @@
 /** Checks each hop of the path to a peer, and finds the first broken one. Pure. */
 
-import type { Kernel, Route } from '@cluster/linux-net/state'
+import type { Kernel, Route } from '@cluster/net-state'
 import { parseIp4, parseNet4 } from '@cluster/subnet'
 import { findBridgeOutsideSubnet, net4Contains } from '@cluster/subnet/internal'
 import { FlannelError } from '../errors.ts'

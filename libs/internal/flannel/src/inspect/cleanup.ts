@@ -1,14 +1,14 @@
 /** Removes the overlay from a machine that leaves the network. Merely stopping flanneld removes nothing. */
 
 import { isKvError } from '@cluster/kv'
-import { routeProtocol } from '@cluster/linux-net/internal'
 import {
   commandText,
   type NetworkState,
   type OwnedDevice,
   type OwnershipRules,
   planOwnedObjectRemoval,
-} from '@cluster/linux-net/state'
+  routeProtocol,
+} from '@cluster/net-state'
 import { formatNet4, parseIp4, parseNet4 } from '@cluster/subnet'
 import { defaultNetworkPrefix, net4Contains } from '@cluster/subnet/internal'
 import { parseStoredConfig } from '../await-start.ts'

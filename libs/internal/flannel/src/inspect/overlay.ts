@@ -11,7 +11,7 @@ import {
   type OwnershipRules,
   type PacketDrops,
   planFirewallChanges,
-} from '@cluster/linux-net/state'
+} from '@cluster/net-state'
 import { describeOwnershipConflict } from '../kernel/kernel-reconciler.ts'
 import { acceptedPeers, type LeaseCheckContext, type PeerDecision } from '../peers/evaluate-lease.ts'
 

@@ -1,6 +1,6 @@
 /** A dry run of a start: the kernel changes, and the subnet that the service would request. */
 
-import { commandText, diffNetworkState, emptyNetworkState } from '@cluster/linux-net/state'
+import { commandText, diffNetworkState, emptyNetworkState } from '@cluster/net-state'
 import type { Random } from '@cluster/prelude'
 import { formatNet4, parseIp4, planAllocation } from '@cluster/subnet'
 import { describeSubnet, sameSubnet, unsetIp4 } from '@cluster/subnet/internal'

@@ -1,6 +1,6 @@
 /** Reads one network for a command: from the store, and from the subnet file of the last run. */
 
-import { systemClock } from '@cluster/prelude/system'
+import { systemClock } from '@cluster/prelude'
 import { type NetworkConfig, parseIp4 } from '@cluster/subnet'
 import { defaultNetworkPrefix } from '@cluster/subnet/internal'
 import { parseStoredConfig } from '../await-start.ts'

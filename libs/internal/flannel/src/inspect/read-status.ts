@@ -1,7 +1,6 @@
 /** Reads the status of a machine without a running service, from the store and the kernel. */
 
-import { isClusterError } from '@cluster/prelude'
-import { excerpt } from '@cluster/prelude/internal'
+import { excerpt, isClusterError } from '@cluster/prelude'
 import { formatNet4 } from '@cluster/subnet'
 import { validateExternalInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'

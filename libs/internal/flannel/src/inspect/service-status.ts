@@ -1,6 +1,6 @@
 /** The status of a running service. Pure. */
 
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import { formatNet4 } from '@cluster/subnet'
 import type { Backend } from '../backends/backend.ts'
 import type { ExternalInterface } from '../external.ts'

@@ -1,5 +1,5 @@
 /** Decides the filter rules of a network, and with them which senders reach the overlay. Pure. */
-import type { OverlayFirewallConfig } from '@cluster/linux-net/state'
+import type { OverlayFirewallConfig } from '@cluster/net-state'
 import { formatNet4 } from '@cluster/subnet'
 import type { Backend } from '../backends/backend.ts'
 import type { LeaseCheckContext, PeerDecision } from '../peers/evaluate-lease.ts'

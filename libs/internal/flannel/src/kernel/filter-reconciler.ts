@@ -1,5 +1,5 @@
 /** Keeps the rules of the packet filter correct. A failure is logged once, and the next check tries again. */
-import type { KernelPacketFilter, OverlayFirewallConfig } from '@cluster/linux-net/state'
+import type { KernelPacketFilter, OverlayFirewallConfig } from '@cluster/net-state'
 import { describeError } from '@cluster/prelude'
 import type { FlannelEvents } from '../events.ts'
 

@@ -12,9 +12,8 @@ import {
   type OwnershipConflict,
   type OwnershipRules,
   type Route,
-} from '@cluster/linux-net/state'
-import { isClusterError } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+} from '@cluster/net-state'
+import { createTrigger, isClusterError } from '@cluster/prelude'
 import { Listeners } from '../listeners.ts'
 import type { OverlayDeps } from '../membership.ts'
 import { filterStateByDiffScope, type IncrementalDiffScope } from './scope.ts'

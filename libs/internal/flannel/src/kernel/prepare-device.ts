@@ -6,7 +6,7 @@ import {
   type Kernel,
   type NetworkState,
   type OwnershipRules,
-} from '@cluster/linux-net/state'
+} from '@cluster/net-state'
 import type { Random } from '@cluster/prelude'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'

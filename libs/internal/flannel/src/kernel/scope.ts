@@ -1,5 +1,5 @@
 /** Limits a diff to the kernel objects of some peers, so that one changed lease among two thousand is cheap. Pure. */
-import type { NetworkState } from '@cluster/linux-net/state'
+import type { NetworkState } from '@cluster/net-state'
 import type { Peer } from '../backends/backend.ts'
 
 /** The routes, gateways and MAC addresses of changed leases, before and after the change. */

@@ -4,7 +4,7 @@
  * gone.
  */
 
-import { routeProtocol } from '@cluster/linux-net/internal'
+import { routeProtocol } from '@cluster/net-state'
 import { parseIp4, parseNet4 } from '@cluster/subnet'
 import { net4Contains } from '@cluster/subnet/internal'
 import type { OverlayDeps } from '../membership.ts'

@@ -4,8 +4,7 @@
  */
 
 import { isKvError, type KvEntry, type Precondition } from '@cluster/kv'
-import { type Clock, isClusterError, jitteredBackoffMs } from '@cluster/prelude'
-import { createTrigger, excerpt } from '@cluster/prelude/internal'
+import { type Clock, createTrigger, excerpt, isClusterError, jitteredBackoffMs } from '@cluster/prelude'
 import {
   encodeLeaseAttributes,
   formatIp4,

@@ -4,7 +4,7 @@
  */
 import type { Key, KvEntry, Revision } from '@cluster/kv'
 import { isKeyUnderPrefix } from '@cluster/kv/internal'
-import { excerpt } from '@cluster/prelude/internal'
+import { excerpt } from '@cluster/prelude'
 import { formatIp4, type InvalidLeaseReason, type LeaseAttributes, type Subnet } from '@cluster/subnet'
 import { describeSubnet, subnetsOverlap } from '@cluster/subnet/internal'
 import { readStoredLease } from './stored-lease.ts'

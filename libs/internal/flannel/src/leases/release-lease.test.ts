@@ -1,5 +1,5 @@
 import type { DeleteOptions, Kv } from '@cluster/kv'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { releaseLease } from './release-lease.ts'

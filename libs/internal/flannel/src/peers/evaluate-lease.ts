@@ -3,7 +3,7 @@
  * the store (docs/rules/flannel.md §11, traps 12, 18 to 20). Pure.
  */
 
-import type { NetworkState, Route } from '@cluster/linux-net/state'
+import type { NetworkState, Route } from '@cluster/net-state'
 import { formatIp4, formatNet4, type Ip4, type Net4, parseIp4, parseNet4 } from '@cluster/subnet'
 import {
   coversWholeNetwork,

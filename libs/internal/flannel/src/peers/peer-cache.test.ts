@@ -1,5 +1,5 @@
 import { toRevision } from '@cluster/kv'
-import { emptyNetworkState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/net-state'
 import { parseNet4, parseNetworkConfig } from '@cluster/subnet'
 import { beforeEach, expect, it } from 'vitest'
 import { createBackend } from '../backends/create-backend.ts'

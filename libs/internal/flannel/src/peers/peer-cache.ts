@@ -2,7 +2,7 @@
  * Caches, for each other machine's lease, whether it is accepted as a peer. A lease is checked again only when it
  * changes, or when the local interface, devices or routes do. Each rejection is logged once.
  */
-import { emptyNetworkState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/net-state'
 import type { Peer } from '../backends/backend.ts'
 import type { FlannelEvents } from '../events.ts'
 import { addPeerToDiffScope, emptyDiffScope, type IncrementalDiffScope } from '../kernel/scope.ts'

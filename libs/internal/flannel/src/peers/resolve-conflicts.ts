@@ -2,7 +2,7 @@
  * Resolves conflicts between leases that claim the same subnet or MAC address. The older lease wins, so a new lease
  * cannot hijack a machine's traffic. Pure.
  */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import type { Net4 } from '@cluster/subnet'
 import type { PeerDecision } from './evaluate-lease.ts'
 

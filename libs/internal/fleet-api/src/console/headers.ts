@@ -1,5 +1,5 @@
 /** The response headers that fleetd and the proxy both set for a browser. */
-import { getHeader, type HttpHeaders } from '@cluster/http/internal/portable'
+import { getHeader, type HttpHeaders } from '@cluster/http'
 
 /** The path of the console's page. Its files are below it. */
 export const consolePath = '/console/'

@@ -2,16 +2,8 @@
  * The request handler of `fleetctl console`. Every user of the computer and every web page can reach its port, and
  * fleetd grants it all rights of the person who started it. So it passes on only what is listed here.
  */
-import {
-  getHeader,
-  type Handler,
-  type HttpHeaders,
-  type HttpRequest,
-  type HttpResponse,
-  readText,
-} from '@cluster/http/internal/portable'
-import { describeError } from '@cluster/prelude'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { getHeader, type Handler, type HttpHeaders, type HttpRequest, type HttpResponse, readText } from '@cluster/http'
+import { describeError, tryOrUndefined } from '@cluster/prelude'
 import { isFleetApiError } from '../errors.ts'
 import type { FleetRequest, FleetTransport } from '../transport.ts'
 import { encodeWarningHeader } from '../warning.ts'

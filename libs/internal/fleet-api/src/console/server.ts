@@ -3,8 +3,7 @@
  * fleetd that has served it: there is no failover under an open page. Another fleetd gets a new listener and new keys.
  */
 import { HttpError, type HttpListener, readText, serve } from '@cluster/http'
-import { type Clock, createHandle, type Handle, isClusterError } from '@cluster/prelude'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { type Clock, createHandle, escapeControlCharacters, type Handle, isClusterError } from '@cluster/prelude'
 import type { FleetClient } from '../client.ts'
 import { FleetApiError, isTransientError } from '../errors.ts'
 import { messageOf } from '../route-caller.ts'

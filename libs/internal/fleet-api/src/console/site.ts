@@ -7,7 +7,7 @@ import {
   type HttpHeaders,
   type HttpRequest,
   type HttpResponse,
-} from '@cluster/http/internal/portable'
+} from '@cluster/http'
 import { renderError } from '../server-codec.ts'
 import { browserHeaders, consolePath, isHashedPath } from './headers.ts'
 

@@ -7,7 +7,7 @@
  * (`step-runner.ts`). Each phase sends events to the state machines of the units (`unit-fsm.ts`).
  */
 
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger } from '@cluster/prelude'
 import { type MachineTargetUnits, type Policy, planMachine, type TargetUnit } from '@cluster/scheduler'
 import type { NameMirror } from '../name-mirror.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'

@@ -7,8 +7,7 @@
  */
 
 import type { Trigger } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
-import { allowManyListeners } from '@cluster/prelude/system'
+import { allowManyListeners, createTrigger } from '@cluster/prelude'
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 import { type AtMostOneClaim, type AtMostOneClaimOutcome, claimTtlSeconds } from '../registry/claim-writes.ts'
 import type { AgentContext } from './context.ts'

@@ -1,4 +1,4 @@
-import type { BackupOrders, DataTask } from '@cluster/rollout/internal'
+import type { BackupOrders, DataTask } from '@cluster/rollout'
 
 /** The machine's means to back up and restore data. `job` is the name of a backup's service. */
 export type DataJobs = {

@@ -5,7 +5,7 @@
  * fleetd.
  */
 
-import { excerpt } from '@cluster/prelude/internal'
+import { excerpt } from '@cluster/prelude'
 import type { FleetEvents } from '../events.ts'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import { observeStore, type StoreIdentity } from '../registry/store-replacement.ts'

@@ -1,4 +1,4 @@
-import type { BackupRecord } from '@cluster/rollout/internal'
+import type { BackupRecord } from '@cluster/rollout'
 import { expect, it } from 'vitest'
 import { ordersOf } from './data-tasks.ts'
 

@@ -3,8 +3,7 @@
  * restores, and reports the results to the leader. See docs/decisions/043-backups.md.
  */
 import { isKvError } from '@cluster/kv'
-import { describeError } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger, describeError } from '@cluster/prelude'
 import {
   type BackupOrders,
   type BackupRecord,
@@ -20,7 +19,7 @@ import {
   type Transfer,
   taskMachineOf,
   taskResultSchema,
-} from '@cluster/rollout/internal'
+} from '@cluster/rollout'
 import { secretSetsDirectory } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import * as v from 'valibot'

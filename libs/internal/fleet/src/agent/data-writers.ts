@@ -1,6 +1,6 @@
 /** Keeps two units from running on one volume, state directory or path of this machine, unless they are companions. */
 import type { UnitFailureReason } from '@cluster/fleet-api'
-import { isPathWithin } from '@cluster/prelude/internal'
+import { isPathWithin } from '@cluster/prelude'
 import { dataOverlaps } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import { findDataKeys } from '@cluster/unit-file/internal'

@@ -1,9 +1,9 @@
 /** Brings the files of units from the store and the members to this machine, and removes them when no unit has needed them for a while. */
-import { readBytes } from '@cluster/http/internal/portable'
+import { readBytes } from '@cluster/http'
 import type { Clock } from '@cluster/prelude'
-import { createKeyedSerialQueue, excerpt } from '@cluster/prelude/internal'
+import { createKeyedSerialQueue, excerpt } from '@cluster/prelude'
 import type { FileEntry } from '@cluster/rollout'
-import { isLargeFile, type LargeFileEntry, revisionLimits, sha256Hex } from '@cluster/rollout/internal'
+import { isLargeFile, type LargeFileEntry, revisionLimits, sha256Hex } from '@cluster/rollout'
 import type { UnitManager } from '@cluster/unit-manager'
 import { FleetError } from '../errors.ts'
 import type { FleetEvents } from '../events.ts'

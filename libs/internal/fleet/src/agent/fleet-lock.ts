@@ -4,7 +4,7 @@
  *
  * @see https://coreos.github.io/zincati/development/fleetlock/protocol/
  */
-import { getHeader, type Handler, type HttpResponse, readText } from '@cluster/http/internal/portable'
+import { getHeader, type Handler, type HttpResponse, readText } from '@cluster/http'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { describeWait } from '@cluster/rollout'
 import * as v from 'valibot'

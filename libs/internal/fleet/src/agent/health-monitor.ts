@@ -4,8 +4,7 @@
  */
 
 import type { AgentUnitReport } from '@cluster/fleet-api'
-import { describeError } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger, describeError } from '@cluster/prelude'
 import { classifyActiveState, type HealthProbe, type UnitRuntimeState } from '@cluster/unit-manager'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { sanitizeLine } from '../registry/stored-value.ts'

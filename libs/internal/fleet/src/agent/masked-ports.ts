@@ -1,6 +1,6 @@
 /** Masks secrets at the three ports through which the output of units enters fleetd, so that none of it reaches the store. */
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
-import { maskLogLine, selectPublishedLines, toPublishedLine } from '@cluster/unit-manager/internal'
+import { maskLogLine, selectPublishedLines, toPublishedLine } from '@cluster/unit-manager'
 import { type ReadLog, withheldText } from '../remote-logs.ts'
 import type { SecretSets } from './secret-sets.ts'
 

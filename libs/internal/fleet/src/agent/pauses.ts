@@ -1,7 +1,7 @@
 /** Which units are down for a backup, a move with data or a restore. Pure. */
 import type { UnitFailureReason } from '@cluster/fleet-api'
-import { isExecuting } from '@cluster/fleet-api/internal'
-import { type BackupRecord, isPausedOn, isTransferring } from '@cluster/rollout/internal'
+import { isExecuting } from '@cluster/fleet-api'
+import { type BackupRecord, isPausedOn, isTransferring } from '@cluster/rollout'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import { backupRecordOf, findSharedPlace } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'

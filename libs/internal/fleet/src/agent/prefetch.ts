@@ -9,10 +9,11 @@ import { isLoginSecret, readFleetSettings, type UnitOption } from '@cluster/unit
 import {
   type ContainerImage,
   classifyActiveState,
+  findUnitImages,
+  providesOwnImages,
   type UnitManager,
   type UnitRuntimeState,
 } from '@cluster/unit-manager'
-import { findUnitImages, providesOwnImages } from '@cluster/unit-manager/internal'
 import type { FleetEvents } from '../events.ts'
 import type { RegistryUnit } from '../registry/cluster-view.ts'
 import type { FileSets } from './file-sets.ts'

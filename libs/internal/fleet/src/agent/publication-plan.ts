@@ -2,7 +2,7 @@
  * Plans the publisher's writes: every state or heartbeat that has changed or will soon expire. Pure. Source:
  * docs/rules/fleet.md §7.
  */
-import { unitStatusOf } from '@cluster/fleet-api/browser'
+import { unitStatusOf } from '@cluster/fleet-api'
 import { encodeUnitState, type UnitState } from '../registry/codec.ts'
 
 export type StatePublishTask =

@@ -4,7 +4,7 @@
  */
 
 import { isStoreFullError } from '@cluster/kv/internal'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger } from '@cluster/prelude'
 import { forEachLimited } from '../for-each-limited.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { encodeCompletionRecord, type UnitCompletionRecord } from '../registry/codec.ts'

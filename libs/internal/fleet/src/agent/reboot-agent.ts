@@ -2,10 +2,9 @@
  * A machine's part of coordinated reboots: it asks for one when `/run/reboot-required` exists, holds its automatic
  * requests back outside its window, and reboots when the leader has cleared it.
  */
-import { describeError } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger, describeError } from '@cluster/prelude'
 import type { RebootRequest } from '@cluster/rollout'
-import { currentOrNextWindow, isSlotOf } from '@cluster/rollout/internal'
+import { currentOrNextWindow, isSlotOf } from '@cluster/rollout'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { rebootSlotOf } from '../registry/cluster-view.ts'
 import type { AgentContext } from './context.ts'

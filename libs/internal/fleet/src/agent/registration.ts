@@ -3,11 +3,10 @@
  * after the first registration. Source: docs/rules/fleet.md §6.4, traps 1, 43, 44.
  */
 
-import { newMachineIdCommand } from '@cluster/fleet-api/internal'
+import { newMachineIdCommand } from '@cluster/fleet-api'
 import type { KvEntry, Precondition, Revision } from '@cluster/kv'
 import { isStoreFullError } from '@cluster/kv/internal'
-import { jitteredBackoffMs } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger, jitteredBackoffMs } from '@cluster/prelude'
 import type { DaemonContext } from '../controller.ts'
 import { FleetError } from '../errors.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'

@@ -1,10 +1,9 @@
 /** Works out the state to publish for each unit: systemd's states, the diagnosis, the log tail and the start result. */
 
 import type { AgentUnitReport, UnitFailureReason, UnitStartResult } from '@cluster/fleet-api'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { hashOptions, type UnitOption } from '@cluster/unit-file'
-import { diagnose, type UnitRuntimeState } from '@cluster/unit-manager'
-import { explainContainerError } from '@cluster/unit-manager/internal'
+import { diagnose, explainContainerError, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
 import { machineTextHash } from '../registry/machine-view.ts'

@@ -4,7 +4,7 @@
  */
 
 import type { UnitFailureReason } from '@cluster/fleet-api'
-import { SetMultimap } from '@cluster/prelude/internal'
+import { SetMultimap } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import type { MachineTask } from '@cluster/scheduler'
 import { triggeredUnitName } from '@cluster/unit-file'

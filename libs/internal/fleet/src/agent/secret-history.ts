@@ -2,7 +2,7 @@
  * Records on the disk which units have had which sets of secrets, and until when. It holds no value. The journal outlives
  * fleetd's memory, and this tells which of its lines may have a value that can no longer be masked.
  */
-import { coalesceCalls } from '@cluster/prelude/internal'
+import { coalesceCalls } from '@cluster/prelude'
 import * as v from 'valibot'
 import { parseStoredJson } from '../registry/stored-value.ts'
 import type { CheckpointStorage } from './checkpoint.ts'

@@ -1,4 +1,4 @@
-import { toPublishedLine } from '@cluster/unit-manager/internal'
+import { toPublishedLine } from '@cluster/unit-manager'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createSecretMask, findSecretTexts } from './secret-mask.ts'

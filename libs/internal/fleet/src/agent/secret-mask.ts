@@ -4,7 +4,7 @@
  * An attacker may choose that text and read the result. So only complete matches count: a mask that reacted to a piece of
  * a value would let the attacker extend that piece, character by character.
  */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 
 /** What stands in the place of a value. */
 const maskText = '[secret]'

@@ -1,6 +1,6 @@
 /** Brings the secrets of units from their grants into this machine's memory, and removes them when their units have left. */
 import type { Clock } from '@cluster/prelude'
-import { createKeyedSerialQueue, getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { createKeyedSerialQueue, getOrCreate, groupBy } from '@cluster/prelude'
 import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
 import { loginDirectorySuffix, secretSetsDirectory } from '@cluster/unit-file/internal'
 import { FleetError } from '../errors.ts'

@@ -2,7 +2,7 @@
  * Decides whether the latest start of a unit has succeeded, so that clients need no timers of their own. systemd's job
  * result is not enough: the start job of a `Type=simple` service is `done` as soon as the process is forked. Pure.
  */
-import { type UnitFailureReason, type UnitStartResult, unitStatusOf } from '@cluster/fleet-api/browser'
+import { type UnitFailureReason, type UnitStartResult, unitStatusOf } from '@cluster/fleet-api'
 import type { UnitOption } from '@cluster/unit-file'
 import { classifyActiveState, hasEnded } from '@cluster/unit-manager'
 import type { UnitState } from '../registry/codec.ts'

@@ -5,7 +5,7 @@
  */
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import type { Clock, Random } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger } from '@cluster/prelude'
 import { type UnreachedMember, unreachedMembersMax } from '../registry/codec.ts'
 
 export type StoreAccessOptions = {

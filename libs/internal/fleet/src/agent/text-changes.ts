@@ -1,7 +1,6 @@
 /** Decides what a launched unit needs to get from the text that it was launched with to the one that it should have. Pure. */
 import { classifyUnitChange } from '@cluster/unit-file/internal'
-import { classifyActiveState, hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
-import { canReload } from '@cluster/unit-manager/internal'
+import { canReload, classifyActiveState, hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { RegistryUnit } from '../registry/cluster-view.ts'
 import { hasRunToCompletion, type MachineAndBootId } from './ended-runs.ts'
 import type { LoadedTexts } from './loaded-texts.ts'

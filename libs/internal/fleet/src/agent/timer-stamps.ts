@@ -3,7 +3,7 @@
  * keeps a copy in the registry and sets the file from it before each start, so a timer that moves neither repeats nor
  * drops a run. A global timer keeps the stamp of each machine.
  */
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger } from '@cluster/prelude'
 import { parseBoolean } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
 import { runReconcileLoop } from '../reconcile-loop.ts'

@@ -1,5 +1,5 @@
 /** The agent's side of an update: finds out what each changed text needs, and fetches that before the text is loaded. */
-import { isTransferring } from '@cluster/rollout/internal'
+import { isTransferring } from '@cluster/rollout'
 import type { TargetUnit } from '@cluster/scheduler'
 import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
 import { hasEnded, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'

@@ -1,5 +1,5 @@
 /** Keeps the cluster version in a file, so that the package can refuse a downgrade also while fleetd or the store is down. */
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger } from '@cluster/prelude'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { clusterVersionOf } from '../registry/cluster-version.ts'
 import type { CheckpointStorage } from './checkpoint.ts'

@@ -2,8 +2,8 @@
  * Keeps the names in a file, from which the name server answers also while fleetd or the store is away. The file is
  * written only from a complete read of the store.
  */
-import type { ZoneInstance } from '@cluster/dns/internal/zone'
-import { createTrigger } from '@cluster/prelude/internal'
+import type { ZoneInstance } from '@cluster/dns'
+import { createTrigger } from '@cluster/prelude'
 import { type NameRecord, servesName } from '@cluster/rollout'
 import * as v from 'valibot'
 import type { NameMirror } from '../name-mirror.ts'

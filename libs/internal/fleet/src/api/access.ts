@@ -11,9 +11,8 @@ import {
   parseAuthorization,
   validateFleetRole,
 } from '@cluster/auth'
-import { getHeader, type HttpRequest } from '@cluster/http/internal/portable'
-import { type Clock, decodeUtf8ByteString } from '@cluster/prelude'
-import { coalesceCalls } from '@cluster/prelude/internal'
+import { getHeader, type HttpRequest } from '@cluster/http'
+import { type Clock, coalesceCalls, decodeUtf8ByteString } from '@cluster/prelude'
 import type { AccessRules, AccessUser } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import { sortedByKey } from '../registry/snapshot-map.ts'

@@ -1,4 +1,4 @@
-import { waitForPendingYields, yieldToEventLoop } from '@cluster/prelude/system'
+import { waitForPendingYields, yieldToEventLoop } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { createAdmission, userLimits } from './admission.ts'
 

@@ -1,6 +1,5 @@
 /** Admission control: limits the requests of each user, and spreads their work over turns of the event loop. */
-import { getOrCreate } from '@cluster/prelude/internal'
-import { allowManyListeners, yieldToEventLoop } from '@cluster/prelude/system'
+import { allowManyListeners, getOrCreate, yieldToEventLoop } from '@cluster/prelude'
 import { createSemaphore, type Semaphore, withPermit } from '../semaphore.ts'
 
 /** For each user: requests and watches that are open, the size of all their bodies, and handlers that run at once. */

@@ -3,41 +3,38 @@
  * with one compare-and-set of the application's key. The leader does the rest.
  */
 
-import type { ApplicationPlan } from '@cluster/fleet-api'
-import type { RefusalFact } from '@cluster/fleet-api/internal'
+import type { ApplicationPlan, RefusalFact } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
 import {
   type Application,
-  commitProposal,
-  describeRevisionCause,
-  groupOf,
-  isInstanceAffected,
-  type Proposal,
-  proposeApply,
-  proposeRollback,
-  proposeScale,
-  type Revision,
-  revisionInstances,
-  type SecretVersions,
-} from '@cluster/rollout'
-import {
   backupSecretName,
   bindSecrets,
+  commitProposal,
+  describeRevisionCause,
   encodeRevision,
   foreignUnitRefusals,
+  groupOf,
   isGoodDataTakenOver,
+  isInstanceAffected,
   mayNeedSecrets,
   missingSecretRefusals,
   newestNumber,
+  type Proposal,
   promoteApplication,
+  proposeApply,
+  proposeRollback,
+  proposeScale,
   proposeSecretChange,
+  type Revision,
+  revisionInstances,
   revisionSecrets,
+  type SecretVersions,
   sha256Hex,
   sharedResourceRefusals,
   tiedGroups,
   wantedRevision,
   withGivenSecrets,
-} from '@cluster/rollout/internal'
+} from '@cluster/rollout'
 import { isLoginSecret, readOptionsOrEmpty } from '@cluster/unit-file'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ApplicationEntry } from '../registry/application-store.ts'

@@ -1,20 +1,22 @@
 /** Completes the plan of a proposal with what only the cluster knows: the owners of units, and where instances fit. */
 
-import type { FleetKnownMachine } from '@cluster/fleet-api'
-import { unitStatusOf } from '@cluster/fleet-api/browser'
-import type { RefusalFact } from '@cluster/fleet-api/internal'
-import { groupBy } from '@cluster/prelude/internal'
+import type { FleetKnownMachine, RefusalFact } from '@cluster/fleet-api'
+import { unitStatusOf } from '@cluster/fleet-api'
+import { groupBy } from '@cluster/prelude'
 import {
+  createPredecessorFinder,
   type GroupPlan,
   groupOf,
+  instanceName,
   isInstanceAffected,
   type Plan,
   type Proposal,
   planProposal,
+  replicaCount,
   revisionInstances,
   type StoredApplication,
+  tiedGroups,
 } from '@cluster/rollout'
-import { createPredecessorFinder, instanceName, replicaCount, tiedGroups } from '@cluster/rollout/internal'
 import { type ExplainOptions, explain, fleetRankOnly, type Planner, type Unit } from '@cluster/scheduler'
 import {
   createPlannerYielding,

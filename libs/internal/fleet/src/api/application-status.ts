@@ -1,27 +1,25 @@
 /** The routes that read applications, an extension of fleet's API: the list, the status of each instance, and the history. */
 
 import type { ApplicationInstance, ApplicationStatus } from '@cluster/fleet-api'
-import { isHealthyStatus, statusWithoutRun } from '@cluster/fleet-api/browser'
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { isHealthyStatus, statusWithoutRun } from '@cluster/fleet-api'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 import {
   type Application,
+  changedSources,
   describeRevisionCause,
   describeWait,
+  findDowngrades,
   groupOf,
+  isLargeFile,
+  keptAfterFailure,
   type Revision,
   type RevisionGroup,
   type RevisionRecord,
   revisionInstances,
   type StoredApplication,
-} from '@cluster/rollout'
-import {
-  changedSources,
-  findDowngrades,
-  isLargeFile,
-  keptAfterFailure,
   wantedRecord,
   wantedRevision,
-} from '@cluster/rollout/internal'
+} from '@cluster/rollout'
 import { hashOptions, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import { type ClusterView, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'

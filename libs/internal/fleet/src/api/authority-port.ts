@@ -1,5 +1,4 @@
-import type { FleetAuthority, FleetJoinToken } from '@cluster/fleet-api'
-import type { RouteInput, RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
+import type { FleetAuthority, FleetJoinToken, RouteInput, RouteResponseBody, Routes } from '@cluster/fleet-api'
 
 /** The CA and the backups of a member. A refusal is a `ClusterError` whose code begins with `trust/`. */
 export type AuthorityPort = {

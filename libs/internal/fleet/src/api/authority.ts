@@ -1,5 +1,5 @@
 /** The routes of the cluster's CA, an extension of fleet's API: join tokens, revocation, renewal, rotation and backups. */
-import type { RouteName } from '@cluster/fleet-api/internal'
+import type { RouteName } from '@cluster/fleet-api'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { agentOnlyDenialMessage } from './access.ts'
 import type { AuthorityPort } from './authority-port.ts'

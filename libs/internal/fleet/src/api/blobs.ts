@@ -1,5 +1,5 @@
 /** The `blobs` routes, an extension of fleet's API: the files of applications, by the SHA-256 of their bytes. */
-import { revisionLimits, sha256Hex } from '@cluster/rollout/internal'
+import { revisionLimits, sha256Hex } from '@cluster/rollout'
 import { blob as base64 } from '../registry/application-codecs.ts'
 import { blobQuotaBytes } from '../registry/blobs.ts'
 import type { RouteHandler } from './context.ts'

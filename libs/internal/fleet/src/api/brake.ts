@@ -3,8 +3,8 @@
  * were lost at once.
  */
 import type { RescheduleBrakeStatus } from '@cluster/fleet-api'
-import { encodeWarningHeader } from '@cluster/fleet-api/internal'
-import type { HttpHeaders } from '@cluster/http/internal/portable'
+import { encodeWarningHeader } from '@cluster/fleet-api'
+import type { HttpHeaders } from '@cluster/http'
 import { renderBrakeReason } from '@cluster/scheduler/internal'
 import { brakeReleaseTtlSeconds } from '../registry/api-writes.ts'
 import { activeRescheduleBrake, type ClusterView } from '../registry/cluster-view.ts'

@@ -1,6 +1,6 @@
 /** A client of this fleetd's own API that reads the watched view of the registry, and so puts no load on the store. */
 import type { FleetClient } from '@cluster/fleet-api'
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api'
 import { FleetError } from '../errors.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'

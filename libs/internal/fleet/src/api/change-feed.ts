@@ -4,7 +4,7 @@
  */
 
 import type { Clock, Trigger } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger } from '@cluster/prelude'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ParsedKey } from '../registry/keyspace.ts'

@@ -2,7 +2,7 @@
  * A client of the API can run anything as root on every machine. So an API without authentication listens only on local
  * addresses, unless the operator overrides that.
  */
-import { isLocalOnly, type ListenAddress, renderListenAddress } from '@cluster/http/internal/portable'
+import { isLocalOnly, type ListenAddress, renderListenAddress } from '@cluster/http'
 import { FleetError } from '../errors.ts'
 
 /**

@@ -1,14 +1,17 @@
 /** Validates a revision that a client has sent. fleetctl makes no invalid one, but the API trusts no client. */
-import type { RefusalFact } from '@cluster/fleet-api/internal'
+import type { RefusalFact } from '@cluster/fleet-api'
 import {
+  encodeRevision,
   type FileEntry,
   groupInstances,
   groupOf,
+  instanceName,
+  isLargeFile,
   type Proposal,
   type Revision,
   type RevisionGroup,
+  revisionLimits,
 } from '@cluster/rollout'
-import { encodeRevision, instanceName, isLargeFile, revisionLimits } from '@cluster/rollout/internal'
 import { checkUnit, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import { type BlobStore, fileSetsOf } from '../registry/blobs.ts'

@@ -5,9 +5,12 @@ import type {
   FleetStoreConflict,
   FleetStoreMember,
   FleetStoreMembership,
+  RouteInput,
+  RouteName,
+  RouteResponseBody,
+  Routes,
 } from '@cluster/fleet-api'
-import type { RouteInput, RouteName, RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
-import type { HttpBody, HttpRequest } from '@cluster/http/internal/portable'
+import type { HttpBody, HttpRequest } from '@cluster/http'
 import type { Clock, Trigger } from '@cluster/prelude'
 import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import type { EventWriter } from '../event-log/event-writer.ts'

@@ -4,8 +4,8 @@
  */
 
 import { decideAccess, fleetAccessRules } from '@cluster/auth'
-import type { RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import type { RouteResponseBody, Routes } from '@cluster/fleet-api'
+import { createSerialQueue } from '@cluster/prelude'
 import type { AccessRules, AccessUser, CredentialUsage, UserSession } from '../registry/codec.ts'
 import type { ApiContext, RouteHandler, UsageRecorder } from './context.ts'
 import { errorReply } from './reply.ts'

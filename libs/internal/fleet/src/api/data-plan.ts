@@ -1,9 +1,8 @@
 /** What the plan of a proposal says about data: where new units find it, and when they must not start. Pure. */
 
-import type { RefusalFact } from '@cluster/fleet-api/internal'
-import { isPathWithin } from '@cluster/prelude/internal'
-import { type GroupPlan, groupOf, type Plan } from '@cluster/rollout'
-import { isEligibleMachine } from '@cluster/rollout/internal'
+import type { RefusalFact } from '@cluster/fleet-api'
+import { isPathWithin } from '@cluster/prelude'
+import { type GroupPlan, groupOf, isEligibleMachine, type Plan } from '@cluster/rollout'
 import type { Unit } from '@cluster/scheduler'
 import {
   areKeptApart,

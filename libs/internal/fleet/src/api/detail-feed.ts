@@ -2,8 +2,7 @@
  * The source of watches with details. One loop keeps a table of rendered events for all clients, and runs only while
  * there is a client. The table outlasts the loop, so that a client can resume after any pause.
  */
-import { type Clock, describeError, type Trigger } from '@cluster/prelude'
-import { createSerialQueue, createTrigger } from '@cluster/prelude/internal'
+import { type Clock, createSerialQueue, createTrigger, describeError, type Trigger } from '@cluster/prelude'
 import type { StoredApplication } from '@cluster/rollout'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'

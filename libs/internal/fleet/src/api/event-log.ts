@@ -1,7 +1,7 @@
 /** `GET events`, an extension of fleet's API: reads the event log. */
 
 import type { EventQuery, RecordedEvent } from '@cluster/fleet-api'
-import { describeEvent, lastTimeOf } from '@cluster/fleet-api/internal'
+import { describeEvent, lastTimeOf } from '@cluster/fleet-api'
 import { toRevision } from '@cluster/kv'
 import { isClusterError } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'

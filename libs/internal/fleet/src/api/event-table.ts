@@ -1,5 +1,5 @@
 /** The latest event of everything in a watch with details, rendered once for all clients, and the order of changes. */
-import { renderServerSentEvent, type ServerEvent } from '@cluster/fleet-api/internal'
+import { renderServerSentEvent, type ServerEvent } from '@cluster/fleet-api'
 import { createChangeLog } from './change-log.ts'
 
 /** Size of the history. A client that is further behind gets a full snapshot. */

@@ -1,6 +1,6 @@
 /** `units/N/exec`, an extension of fleet's API: joins the caller's WebSocket to a stream to the unit's machine. */
-import { asksForWebSocket, type MessageSocket } from '@cluster/http/internal/portable'
-import { excerpt, messageOf } from '@cluster/prelude/internal'
+import { asksForWebSocket, type MessageSocket } from '@cluster/http'
+import { excerpt, messageOf } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { encodeProblem } from '../streams/protocol.ts'

@@ -1,7 +1,6 @@
 /** Refuses a feature until every machine has it, and raises the cluster version before its first use. */
 
-import type { ApplicationPlan } from '@cluster/fleet-api'
-import type { RefusalFact } from '@cluster/fleet-api/internal'
+import type { ApplicationPlan, RefusalFact } from '@cluster/fleet-api'
 import type { ClusterFeature } from '../registry/cluster-features.ts'
 import { clusterVersionOf, findFeatureObstacle, versionFor } from '../registry/cluster-version.ts'
 import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'

@@ -1,4 +1,4 @@
-import { decodeWire, routes } from '@cluster/fleet-api/internal'
+import { decodeWire, routes } from '@cluster/fleet-api'
 import { expect, it } from 'vitest'
 import { normalizeFieldCase } from './fold-fields.ts'
 

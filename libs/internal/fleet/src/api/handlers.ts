@@ -1,5 +1,5 @@
 /** The handler of every route in `@cluster/fleet-api`. The compiler reports a missing one, and checks each reply. */
-import { openApiDocument, type RouteName } from '@cluster/fleet-api/internal'
+import { openApiDocument, type RouteName } from '@cluster/fleet-api'
 import { renderGoJson } from '@cluster/go-text'
 import { sortedByKey } from '../registry/snapshot-map.ts'
 import { deleteUser, getAccessRules, putUser, setAccessControlEnabled } from './access.ts'

@@ -5,11 +5,10 @@
  * @see docs/decisions/055-host-paths.md
  */
 
-import { type Application, type GroupPlan, groupOf } from '@cluster/rollout'
-import { isEligibleMachine } from '@cluster/rollout/internal'
+import { type Application, type GroupPlan, groupOf, isEligibleMachine } from '@cluster/rollout'
 import type { Planner } from '@cluster/scheduler'
 import { findHostPaths } from '@cluster/unit-file/internal'
-import { type PathState, pathStates } from '@cluster/unit-manager/internal'
+import { type PathState, pathStates } from '@cluster/unit-manager'
 import { type ClusterView, type RegistryUnit, toSchedulerMachine } from '../registry/cluster-view.ts'
 import { withCompanions } from '../registry/data-copies.ts'
 import type { ProbeMachines } from '../streams/probe-paths.ts'

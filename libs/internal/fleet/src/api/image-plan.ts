@@ -5,20 +5,22 @@
  * @see docs/decisions/054-image-digests.md
  */
 import type { ApplicationPlan } from '@cluster/fleet-api'
-import { digestsAtOnceMax, resolversMax } from '@cluster/fleet-api/internal'
-import { getOrCreate } from '@cluster/prelude/internal'
-import { groupOf, type Revision, type RevisionGroup, type StoredApplication } from '@cluster/rollout'
-import { isEligibleMachine, keptAfterFailure, wantedRevision, withKeptGroups } from '@cluster/rollout/internal'
+import { digestsAtOnceMax, resolversMax } from '@cluster/fleet-api'
+import { getOrCreate } from '@cluster/prelude'
+import {
+  groupOf,
+  isEligibleMachine,
+  keptAfterFailure,
+  type Revision,
+  type RevisionGroup,
+  type StoredApplication,
+  wantedRevision,
+  withKeptGroups,
+} from '@cluster/rollout'
 import { readPlacementSettings } from '@cluster/scheduler/internal'
 import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { mayRunContainers, readRequirements } from '@cluster/unit-file/internal'
-import {
-  findImageTags,
-  findRunTags,
-  findUnitImages,
-  providesOwnImages,
-  withImageDigests,
-} from '@cluster/unit-manager/internal'
+import { findImageTags, findRunTags, findUnitImages, providesOwnImages, withImageDigests } from '@cluster/unit-manager'
 import { type ClusterView, toSchedulerMachine } from '../registry/cluster-view.ts'
 
 export type PlannedImage = NonNullable<ApplicationPlan['images']>[number]

@@ -1,6 +1,6 @@
 /** The `inventory` routes, an extension of fleet's API: all machines that the cluster knows, also those that are down. */
 import type { FleetKnownMachine } from '@cluster/fleet-api'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { isAwaitedAgent } from '../registry/awaited-agents.ts'
 import { clusterVersionOf, engineVersion, lacksVersion } from '../registry/cluster-version.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'

@@ -1,11 +1,9 @@
 /** The routes of large files, an extension of fleet's API, and what such files mean for plans, commits and membership. */
 
-import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api'
-import type { RefusalFact } from '@cluster/fleet-api/internal'
-import { describeError, isClusterError } from '@cluster/prelude'
-import { isMajority } from '@cluster/prelude/internal'
+import type { ApplicationPlan, ApplicationStatus, RefusalFact } from '@cluster/fleet-api'
+import { describeError, isClusterError, isMajority } from '@cluster/prelude'
 import type { Revision } from '@cluster/rollout'
-import { isLargeFile, type LargeFileEntry, revisionLimits, shownPath } from '@cluster/rollout/internal'
+import { isLargeFile, type LargeFileEntry, revisionLimits, shownPath } from '@cluster/rollout'
 import { forEachLimited } from '../for-each-limited.ts'
 import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
 import { chargedBytes, type LargeFileRecord, renewed, updateRecord } from '../registry/large-files.ts'

@@ -1,6 +1,6 @@
 /** Finds the machines that have the logs of a unit, a template, a pattern or an application. */
 import type { EventFact, LogStreamQuery } from '@cluster/fleet-api'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import { checkUnitName, matchGlob, parseFleetName, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { ClusterView } from '../registry/cluster-view.ts'

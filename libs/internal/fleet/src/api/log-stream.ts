@@ -1,7 +1,6 @@
 /** `GET logs`, an extension of fleet's API: the merged logs of units as server-sent events. */
-import { logMachinesMax, type RouteInput, type Routes } from '@cluster/fleet-api/internal'
-import { createChannel } from '@cluster/prelude/internal'
-import { allowManyListeners } from '@cluster/prelude/system'
+import { logMachinesMax, type RouteInput, type Routes } from '@cluster/fleet-api'
+import { allowManyListeners, createChannel } from '@cluster/prelude'
 import { followLogs, type LogPlaces, overlapMs, type SendLogEvent, sendPastLogs } from '../streams/merge-logs.ts'
 import { isAdmin } from './access.ts'
 import type { ApiContext, RouteHandler } from './context.ts'

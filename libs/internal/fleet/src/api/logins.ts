@@ -5,7 +5,7 @@
  */
 
 import { createFailedLoginTracker, rateLimitKeyForAddress } from '@cluster/auth'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import { createSerialQueue } from '@cluster/prelude'
 import { nodeCrypto } from './node-crypto.ts'
 
 export type LoginResult = 'right' | 'wrong' | { readonly waitMs: number }

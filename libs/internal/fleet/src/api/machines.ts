@@ -1,10 +1,9 @@
 /** `machines`: the machine list, and changes of dynamic metadata. Source: docs/rules/fleet.md §8 "PATCH machines". */
 
 import type { FleetMachine } from '@cluster/fleet-api'
-import { addressLabel, metadataChangesMax } from '@cluster/fleet-api/internal'
-import { readText } from '@cluster/http/internal/portable'
-import { err, ok, type Result } from '@cluster/prelude'
-import { ipAddressScope } from '@cluster/prelude/internal'
+import { addressLabel, metadataChangesMax } from '@cluster/fleet-api'
+import { readText } from '@cluster/http'
+import { err, ipAddressScope, ok, type Result } from '@cluster/prelude'
 import type { RegistryMachine } from '../registry/cluster-view.ts'
 import { isJsonObject } from '../registry/stored-value.ts'
 import type { RouteHandler } from './context.ts'

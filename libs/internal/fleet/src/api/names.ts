@@ -1,9 +1,8 @@
 /** `GET names`, an extension of fleet's API, and the refusal of a unit whose name is taken. */
 
-import { clusterDomain } from '@cluster/dns/internal/zone'
+import { clusterDomain } from '@cluster/dns'
 import { isClusterError } from '@cluster/prelude'
-import { describeRefusal, groupOf, servesName } from '@cluster/rollout'
-import { findNameConflict, hasName, nameOfUnit } from '@cluster/rollout/internal'
+import { describeRefusal, findNameConflict, groupOf, hasName, nameOfUnit, servesName } from '@cluster/rollout'
 import type { UnitOption } from '@cluster/unit-file'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'

@@ -5,7 +5,7 @@
 
 import type { OneTimeUnitCommand } from '@cluster/fleet-api'
 import { runsWithBudget } from '@cluster/scheduler/internal'
-import { canReload } from '@cluster/unit-manager/internal'
+import { canReload } from '@cluster/unit-manager'
 import { orderTtlSeconds } from '../registry/api-writes.ts'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import { nextOrderId } from '../registry/order-id.ts'

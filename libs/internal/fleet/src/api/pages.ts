@@ -3,7 +3,7 @@
  * would then loop for ever. Source: docs/rules/fleet.md §8 "Pages", trap 51.
  */
 
-import { decodePageToken, encodePageToken } from '@cluster/fleet-api/internal'
+import { decodePageToken, encodePageToken } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { brakeWarningHeader } from './brake.ts'

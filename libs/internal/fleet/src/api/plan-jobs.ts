@@ -1,7 +1,7 @@
 /** Names the running oneshots for which an update will wait, so that the operator knows before the commit. Pure. */
-import { isExecuting } from '@cluster/fleet-api/internal'
+import { isExecuting } from '@cluster/fleet-api'
 import type { GroupPlan, Plan } from '@cluster/rollout'
-import { unitsThatRestart } from '@cluster/rollout/internal'
+import { unitsThatRestart } from '@cluster/rollout'
 import { type ClusterView, type RegistryUnit, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
 
 /** The plan with the `jobs` of each group. */

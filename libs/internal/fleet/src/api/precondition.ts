@@ -1,5 +1,5 @@
 /** `If-Match` and `If-None-Match` on a unit, an extension of fleet's API. Its entity tag is its hash. RFC 9110 §13.1. */
-import { getHeader, type HttpHeaders } from '@cluster/http/internal/portable'
+import { getHeader, type HttpHeaders } from '@cluster/http'
 import { hashOptions } from '@cluster/unit-file'
 import { shortHash } from '@cluster/unit-file/internal'
 import type { ClusterView } from '../registry/cluster-view.ts'

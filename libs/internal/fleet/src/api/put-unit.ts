@@ -1,8 +1,8 @@
 /** Creates or replaces a unit, or sets its target state. Source: docs/rules/fleet.md §8 "PUT units/N". */
 
 import type { PutUnitResult } from '@cluster/fleet-api'
-import { encodeWarningHeader } from '@cluster/fleet-api/internal'
-import { getHeader, readText } from '@cluster/http/internal/portable'
+import { encodeWarningHeader } from '@cluster/fleet-api'
+import { getHeader, readText } from '@cluster/http'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { StepRequest } from '@cluster/rollout'
 import { findMachineOfCycles } from '@cluster/scheduler/internal'

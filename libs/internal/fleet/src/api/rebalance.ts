@@ -2,9 +2,8 @@
  * `rebalance`, an extension of fleet's API. A rebalance is a chain of move requests, each of which names the one before
  * it. So the leader needs no other record, and the client may go away.
  */
-import { getOrCreate } from '@cluster/prelude/internal'
-import { describeWait, groupOf, type StepRequest } from '@cluster/rollout'
-import { isUpdating, rebalanceCause } from '@cluster/rollout/internal'
+import { getOrCreate } from '@cluster/prelude'
+import { describeWait, groupOf, isUpdating, rebalanceCause, type StepRequest } from '@cluster/rollout'
 import { planRebalanceYielding } from '@cluster/scheduler/internal'
 import { schedulableClusterState } from '../leader/placement/incremental-plan.ts'
 import { companionsOf } from '../leader/placement/placement-queries.ts'

@@ -1,9 +1,7 @@
 /** The `reboots` routes, an extension of fleet's API. They write only requests; the leader gives the slots. */
 
-import type { FleetReboot } from '@cluster/fleet-api'
-import type { RefusalFact } from '@cluster/fleet-api/internal'
-import { describeWait, type RebootRequest, type RebootSlot, type Wait } from '@cluster/rollout'
-import { isSlotOf, rebootQueue } from '@cluster/rollout/internal'
+import type { FleetReboot, RefusalFact } from '@cluster/fleet-api'
+import { describeWait, isSlotOf, type RebootRequest, type RebootSlot, rebootQueue, type Wait } from '@cluster/rollout'
 import { locateStoreMembers } from '../leader/reboots/store-members.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'

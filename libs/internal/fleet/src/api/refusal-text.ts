@@ -1,8 +1,6 @@
 /** The sentences that a reply adds to a refusal. */
-import type { FleetRefusal } from '@cluster/fleet-api'
-import type { RefusalFact } from '@cluster/fleet-api/internal'
-import { describeRefusal, type RefusalText } from '@cluster/rollout'
-import { backupSecretName, destroyingRefusal } from '@cluster/rollout/internal'
+import type { FleetRefusal, RefusalFact } from '@cluster/fleet-api'
+import { backupSecretName, describeRefusal, destroyingRefusal, type RefusalText } from '@cluster/rollout'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { renderBytes } from '../large-files/partial-copy.ts'
 

@@ -1,7 +1,7 @@
 /** The results of a route's handler, and their HTTP form. Source: docs/rules/fleet.md §8 "Error body". */
 import type { FleetRefusal } from '@cluster/fleet-api'
-import { encodeWire, type RefusalFact, type Route, renderError, renderRefusals } from '@cluster/fleet-api/internal'
-import type { HttpBody, HttpHeaders, HttpResponse } from '@cluster/http/internal/portable'
+import { encodeWire, type RefusalFact, type Route, renderError, renderRefusals } from '@cluster/fleet-api'
+import type { HttpBody, HttpHeaders, HttpResponse } from '@cluster/http'
 import { runYielding } from '../yielding.ts'
 import { toFleetRefusal } from './refusal-text.ts'
 import { renderGoJsonYielding } from './render-json.ts'

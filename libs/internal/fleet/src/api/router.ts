@@ -13,7 +13,7 @@ import {
   type Route,
   type RoutePermission,
   routes,
-} from '@cluster/fleet-api/internal'
+} from '@cluster/fleet-api'
 import { cleanGoPath, renderGoRedirect } from '@cluster/go-text'
 import {
   type Handler,
@@ -23,9 +23,8 @@ import {
   type HttpResponse,
   readBytes,
   readText,
-} from '@cluster/http/internal/portable'
-import { describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+} from '@cluster/http'
+import { assert, describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
 import { checkUnitName } from '@cluster/unit-file/internal'
 import {
   agentOnlyDenialMessage,

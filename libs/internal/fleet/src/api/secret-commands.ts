@@ -1,9 +1,8 @@
 /** The routes that set and remove secrets, an extension of fleet's API. Nothing here may put a value into a message. */
 
-import { secretBytesMax } from '@cluster/fleet-api/internal'
-import { err, ok } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
-import { backupSecretName } from '@cluster/rollout/internal'
+import { secretBytesMax } from '@cluster/fleet-api'
+import { assert, err, ok } from '@cluster/prelude'
+import { backupSecretName } from '@cluster/rollout'
 import { isLoginSecret } from '@cluster/unit-file'
 import { blob as base64 } from '../registry/application-codecs.ts'
 import { addVersions, deleteVersions, listVersions, stageVersions } from '../registry/secret-values.ts'

@@ -1,7 +1,6 @@
 /** `GET secrets` and `GET secrets/grants`, an extension of fleet's API. */
 import type { FleetSecrets } from '@cluster/fleet-api'
-import { isClusterError } from '@cluster/prelude'
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { getOrCreate, groupBy, isClusterError } from '@cluster/prelude'
 import { livingKeepers } from '../secrets/keepers.ts'
 import { effectiveVersions, isSettled, secretsOfUnits } from '../secrets/versions.ts'
 import { agentOnlyDenialMessage } from './access.ts'

@@ -1,5 +1,5 @@
 /** Decides which changes of a running unit the API leaves to the leader, and stores the requests for their steps. */
-import { isExecuting } from '@cluster/fleet-api/internal'
+import { isExecuting } from '@cluster/fleet-api'
 import type { StepRequest } from '@cluster/rollout'
 import type { UnitOption } from '@cluster/unit-file'
 import { classifyUnitChange, readRequirements } from '@cluster/unit-file/internal'

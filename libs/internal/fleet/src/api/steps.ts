@@ -1,8 +1,7 @@
 /** `steps` and `units/N/step-request`, extensions of fleet's API: the leader's steps, and an operator's requests for one. */
 import type { FleetSteps } from '@cluster/fleet-api'
-import { compareUtf8 } from '@cluster/prelude/internal'
-import { describeStepCause, describeWait, type StepCause } from '@cluster/rollout'
-import { instanceName, isTransferring } from '@cluster/rollout/internal'
+import { compareUtf8 } from '@cluster/prelude'
+import { describeStepCause, describeWait, instanceName, isTransferring, type StepCause } from '@cluster/rollout'
 import { readFleetSettings } from '@cluster/unit-file'
 import { backupRecordOf } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'

@@ -1,7 +1,12 @@
 /** The API without a daemon, served directly from the store. `fleetctl --driver=etcd` uses it. */
 
-import { FleetApiError, type FleetClient } from '@cluster/fleet-api/browser'
-import { createFleetClient, createInProcessTransport, withRequestLog } from '@cluster/fleet-api/internal'
+import {
+  createFleetClient,
+  createInProcessTransport,
+  FleetApiError,
+  type FleetClient,
+  withRequestLog,
+} from '@cluster/fleet-api'
 import type { Kv } from '@cluster/kv'
 import { type Clock, isClusterError, silentLogger, silentMeter } from '@cluster/prelude'
 import { defaultBrakePolicy, defaultPolicy } from '@cluster/scheduler'

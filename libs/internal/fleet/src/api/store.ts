@@ -1,11 +1,6 @@
 /** The `store` routes, an extension of fleet's API: list the members of any store; remove those of the embedded one. */
 
-import {
-  canAcknowledge,
-  type FleetStoreConflict,
-  type FleetStoreMember,
-  failureTolerance,
-} from '@cluster/fleet-api/browser'
+import { canAcknowledge, type FleetStoreConflict, type FleetStoreMember, failureTolerance } from '@cluster/fleet-api'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { listProbedMembers } from '../disk-probe.ts'
 import { FleetError } from '../errors.ts'

@@ -1,22 +1,22 @@
 /** The routes of moves with data and of restores, an extension of fleet's API. They store a transfer; the leader does the rest. */
-import type { FleetBackup } from '@cluster/fleet-api'
-import type { RefusalFact, RouteInput, Routes } from '@cluster/fleet-api/internal'
+import type { FleetBackup, RefusalFact, RouteInput, Routes } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
-import { type Proposal, revisionInstances } from '@cluster/rollout'
 import {
   type BackupRecord,
   hasWayBack,
   isTransferring,
   isUntouched,
   isUpdating,
+  type Proposal,
+  revisionInstances,
   type Transfer,
   wantedRevision,
   withFailedTransfer,
-} from '@cluster/rollout/internal'
+} from '@cluster/rollout'
 import type { Policy } from '@cluster/scheduler'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { dataName } from '@cluster/unit-file/internal'
-import { nextCalendarTime } from '@cluster/unit-manager/internal'
+import { nextCalendarTime } from '@cluster/unit-manager'
 import { backupSetOf, findTransferRival, homeOfSet } from '../leader/backups/backup-queries.ts'
 import { backupRecordOf, isBackupJob, type NamedBackupRecord } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'

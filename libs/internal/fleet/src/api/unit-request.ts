@@ -4,7 +4,7 @@
  */
 
 import { goQuote } from '@cluster/go-text'
-import type { HttpHeaders } from '@cluster/http/internal/portable'
+import type { HttpHeaders } from '@cluster/http'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import { isTargetState } from '@cluster/scheduler/internal'

@@ -4,8 +4,8 @@
  */
 
 import type { EventFact } from '@cluster/fleet-api'
-import { lastTimeOf } from '@cluster/fleet-api/internal'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { lastTimeOf } from '@cluster/fleet-api'
+import { getOrCreate } from '@cluster/prelude'
 import type { UnitState } from '../registry/codec.ts'
 import type { StoredEvent } from '../registry/event-codec.ts'
 import { setOrDelete } from '../registry/snapshot-map.ts'

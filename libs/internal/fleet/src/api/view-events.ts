@@ -2,8 +2,7 @@
  * Derives the events of a watch with details from two views of the cluster. A view shares the objects that have not
  * changed with the view before, so comparing them finds every change, however long ago the earlier view was.
  */
-import type { ApplicationStatus } from '@cluster/fleet-api'
-import type { ServerEvent } from '@cluster/fleet-api/internal'
+import type { ApplicationStatus, ServerEvent } from '@cluster/fleet-api'
 import type { StoredApplication } from '@cluster/rollout'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import { setOrDelete } from '../registry/snapshot-map.ts'

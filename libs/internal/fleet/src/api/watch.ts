@@ -5,8 +5,8 @@
  */
 
 import { decideAccess, fleetAccessRules } from '@cluster/auth'
-import { renderServerSentEvent, type ServerEvent } from '@cluster/fleet-api/internal'
-import { getHeader } from '@cluster/http/internal/portable'
+import { renderServerSentEvent, type ServerEvent } from '@cluster/fleet-api'
+import { getHeader } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { authenticate, reauthorizeEveryMs } from './access.ts'

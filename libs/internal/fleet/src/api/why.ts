@@ -1,7 +1,6 @@
 /** `units/N/why`, an extension of fleet's API: explains why a unit is scheduled where it is, or not at all. */
 
-import { describeUnitStatus, isHealthyStatus, unitStatusOf } from '@cluster/fleet-api/browser'
-import { toApiUnitExplanation } from '@cluster/fleet-api/internal'
+import { describeUnitStatus, isHealthyStatus, toApiUnitExplanation, unitStatusOf } from '@cluster/fleet-api'
 import { explainYielding, renderBrakeReason } from '@cluster/scheduler/internal'
 import { readAtMostOne } from '@cluster/unit-file/internal'
 import { hasEnded } from '@cluster/unit-manager'

@@ -1,7 +1,7 @@
 /** The main thread's side of the API's worker threads: starts and ends them, and makes their calls to the store. */
 import type { Kv, KvEntry } from '@cluster/kv'
 import type { Clock } from '@cluster/prelude'
-import { yieldToEventLoop } from '@cluster/prelude/system'
+import { yieldToEventLoop } from '@cluster/prelude'
 import type { FleetEvents } from '../events.ts'
 import { createSemaphore, withPermit } from '../semaphore.ts'
 import type { ProbeMachines } from '../streams/probe-paths.ts'

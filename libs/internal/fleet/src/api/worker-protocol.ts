@@ -1,7 +1,7 @@
 /** Which requests run in a worker thread, and the messages between the threads. See docs/decisions/034-api-workers.md. */
 import type { Principal } from '@cluster/auth'
-import type { RouteName } from '@cluster/fleet-api/internal'
-import type { HttpRequest, HttpResponse } from '@cluster/http/internal/portable'
+import type { RouteName } from '@cluster/fleet-api'
+import type { HttpRequest, HttpResponse } from '@cluster/http'
 import type { DeleteOptions, KvEntry, PutOptions, RangeOptions } from '@cluster/kv'
 import { ClusterError, isClusterError } from '@cluster/prelude'
 import type { PathQuestion } from '../streams/probe-paths.ts'

@@ -1,6 +1,5 @@
 /** Writes the events of this fleetd, those of its API and those of the leader, one at a time and in the background. */
-import { isClusterError } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger, isClusterError } from '@cluster/prelude'
 import type { DaemonContext } from '../controller.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { clusterSubject, type EventSubject, eventLogCodec, type StoredEvent } from '../registry/event-codec.ts'

@@ -1,8 +1,8 @@
 /** Adds events to a subject's log: counts repeats, and keeps the log within its limits. Pure. */
 
 import type { EventFact } from '@cluster/fleet-api'
-import { lastTimeOf } from '@cluster/fleet-api/internal'
-import { factKey } from '@cluster/rollout/internal'
+import { lastTimeOf } from '@cluster/fleet-api'
+import { factKey } from '@cluster/rollout'
 import { type EventLog, eventLimits, eventLogCodec, type StoredEvent } from '../registry/event-codec.ts'
 import { utf8Length } from '../registry/stored-value.ts'
 

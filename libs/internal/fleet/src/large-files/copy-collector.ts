@@ -1,5 +1,5 @@
 /** Deletes the copies of large files that this machine no longer needs. */
-import { isLargeFile } from '@cluster/rollout/internal'
+import { isLargeFile } from '@cluster/rollout'
 import type { LargeFileContext } from './ports.ts'
 
 /** A copy without a record or a file set is kept this long: an upload or a download has yet to give it one. */

@@ -1,6 +1,5 @@
 /** Fetches large files from the members, for the units of this machine and for its own part as a member. */
-import { describeError, isClusterError } from '@cluster/prelude'
-import { createKeyedSerialQueue } from '@cluster/prelude/internal'
+import { createKeyedSerialQueue, describeError, isClusterError } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
 import { createSemaphore, withPermit } from '../semaphore.ts'
 import { openPartialCopy, type PartialCopy } from './partial-copy.ts'

@@ -4,8 +4,8 @@
  * @see docs/decisions/053-large-files.md
  */
 
-import { createTrigger } from '@cluster/prelude/internal'
-import { imageDirectoryOf, type LargeFileEntry } from '@cluster/rollout/internal'
+import { createTrigger } from '@cluster/prelude'
+import { imageDirectoryOf, type LargeFileEntry } from '@cluster/rollout'
 import type { Controller } from '../controller.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { createCopyCollector } from './copy-collector.ts'

@@ -1,5 +1,5 @@
 /** Sends this member's copies of large files to machines and to users, within limits for each caller. */
-import { getHeader, type HttpRequest, type HttpResponse, textResponse } from '@cluster/http/internal/portable'
+import { getHeader, type HttpRequest, type HttpResponse, textResponse } from '@cluster/http'
 import { linkPath } from '../streams/protocol.ts'
 import type { LargeFileContext } from './ports.ts'
 

@@ -1,6 +1,5 @@
 /** Receives large files from clients, part by part, and waits until a majority of the members has them. */
-import { isClusterError } from '@cluster/prelude'
-import { createKeyedSerialQueue, createTrigger, isMajority } from '@cluster/prelude/internal'
+import { createKeyedSerialQueue, createTrigger, isClusterError, isMajority } from '@cluster/prelude'
 import { type LargeFileRecord, renewed, updateRecord, withOwnCopy } from '../registry/large-files.ts'
 import { openPartialCopy, type PartialCopy } from './partial-copy.ts'
 import type { LargeFileId, MemberContext } from './ports.ts'

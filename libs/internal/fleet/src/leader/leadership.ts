@@ -5,8 +5,7 @@
  * @see docs/decisions/036-one-leadership.md
  */
 import type { Key, Lease } from '@cluster/kv'
-import { createTrigger } from '@cluster/prelude/internal'
-import { allowManyListeners } from '@cluster/prelude/system'
+import { allowManyListeners, createTrigger } from '@cluster/prelude'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { clusterVersionOf, engineVersion } from '../registry/cluster-version.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'

@@ -1,7 +1,7 @@
 /** Runs one of the leader's loops: fences its writes, and holds each round back until the view has them. */
 import type { Key, Kv, Lease } from '@cluster/kv'
 import { isKeyUnderPrefix } from '@cluster/kv/internal'
-import { createSerialQueue, createTrigger, getOrCreate } from '@cluster/prelude/internal'
+import { createSerialQueue, createTrigger, getOrCreate } from '@cluster/prelude'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { createRegistry } from '../registry/registry.ts'

@@ -1,8 +1,7 @@
 /** Codecs for the values of applications, steps and blobs. None of them is in fleet. */
 
-import { fileEntriesSchema, revisionSchema } from '@cluster/fleet-api/internal'
-import { err, ok, type Result } from '@cluster/prelude'
-import { portableLatin1Codec } from '@cluster/prelude/internal'
+import { fileEntriesSchema, revisionSchema } from '@cluster/fleet-api'
+import { err, ok, portableLatin1Codec, type Result } from '@cluster/prelude'
 import type { Application, GroupSteps, Revision, StepRequest } from '@cluster/rollout'
 import {
   applicationSchema,
@@ -14,7 +13,7 @@ import {
   groupStepsSchema,
   revisionLimits,
   stepRequestSchema,
-} from '@cluster/rollout/internal'
+} from '@cluster/rollout'
 import * as v from 'valibot'
 import { type DecodeError, parseStoredJson } from './stored-value.ts'
 

@@ -1,7 +1,7 @@
 /** The API's reads and writes of applications. */
 import type { Kv, Revision as StoreRevision } from '@cluster/kv'
 import type { Application, Revision, StoredApplication } from '@cluster/rollout'
-import { automaticRollbackTarget, wantedRecord } from '@cluster/rollout/internal'
+import { automaticRollbackTarget, wantedRecord } from '@cluster/rollout'
 import { FleetError } from '../errors.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import { application as codec } from './application-codecs.ts'

@@ -1,7 +1,7 @@
 /** Finds backup sets, their records and their transfers in a view. Pure. */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
+import type { BackupRecord, BackupSet } from '@cluster/rollout'
 import { isBackupUnit } from '@cluster/rollout'
-import type { BackupRecord, BackupSet } from '@cluster/rollout/internal'
 import type { Unit } from '@cluster/scheduler'
 import { dataOverlaps } from '@cluster/scheduler/internal'
 import { type DataPlace, dataKey } from '@cluster/unit-file/internal'

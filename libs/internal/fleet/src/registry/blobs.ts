@@ -9,9 +9,9 @@
  * So an entry with a size always has its blob, and a crash at any point leaves an entry that is collected later.
  */
 import type { Kv, Revision as StoreRevision } from '@cluster/kv'
-import { createSerialQueue } from '@cluster/prelude/internal'
+import { createSerialQueue } from '@cluster/prelude'
 import type { Revision } from '@cluster/rollout'
-import { type FileSet, revisionLimits, sha256Hex } from '@cluster/rollout/internal'
+import { type FileSet, revisionLimits, sha256Hex } from '@cluster/rollout'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { decodeFileSet, decodeRevision } from './application-codecs.ts'
 import { createKeyClient } from './key-client.ts'

@@ -5,10 +5,9 @@
  */
 
 import type { AgentUnitReport, OneTimeUnitCommand, UnitFailureReason } from '@cluster/fleet-api'
-import { agentUnitReportSchema, encodeWire } from '@cluster/fleet-api/internal'
+import { agentUnitReportSchema, encodeWire } from '@cluster/fleet-api'
 import { renderGoJson } from '@cluster/go-text'
-import { ok, type Result } from '@cluster/prelude'
-import { map } from '@cluster/prelude/internal'
+import { map, ok, type Result } from '@cluster/prelude'
 import type { BrakeReason } from '@cluster/scheduler'
 import { checkUnitName } from '@cluster/unit-file/internal'
 import * as v from 'valibot'

@@ -1,8 +1,8 @@
 /** Reads from a view which machines have which data, and which homes no program has used yet. Pure. */
-import type { UnitFailureReason } from '@cluster/fleet-api/browser'
-import { isOneshot } from '@cluster/fleet-api/internal'
-import { getOrCreate } from '@cluster/prelude/internal'
-import { isHomeUnit } from '@cluster/rollout/internal'
+import type { UnitFailureReason } from '@cluster/fleet-api'
+import { isOneshot } from '@cluster/fleet-api'
+import { getOrCreate } from '@cluster/prelude'
+import { isHomeUnit } from '@cluster/rollout'
 import type { DataCopy, Unit } from '@cluster/scheduler'
 import { indexCompanions } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'

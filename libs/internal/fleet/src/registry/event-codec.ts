@@ -1,9 +1,9 @@
 /** The value of `PREFIX-data/events/KIND/NAME`: the last events of one unit, application or machine. Not in fleet. */
 
 import type { EventFact, RecordedEvent } from '@cluster/fleet-api'
-import { eventFactSchema } from '@cluster/fleet-api/internal'
+import { eventFactSchema } from '@cluster/fleet-api'
 import type { Result } from '@cluster/prelude'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { escapeControlCharacters } from '@cluster/prelude'
 import * as v from 'valibot'
 import { type DecodeError, epochMsSchema, parseStoredJson, utf8Length } from './stored-value.ts'
 

@@ -1,6 +1,6 @@
 /** The value of `job/N/runs`: what the leader remembers about the runs of a oneshot. Not in fleet. */
 import type { JobResult } from '@cluster/fleet-api'
-import { interruptionCause } from '@cluster/fleet-api/internal'
+import { interruptionCause } from '@cluster/fleet-api'
 import * as v from 'valibot'
 import { jsonCodec } from './application-codecs.ts'
 

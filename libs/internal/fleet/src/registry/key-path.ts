@@ -4,7 +4,7 @@
  * `/job/{unit}/order[-{machine}]`.
  */
 import type { Key } from '@cluster/kv'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 
 type NamesIn<Path> = Path extends `${string}{${infer Name}}${infer Rest}` ? [Name, ...NamesIn<Rest>] : []
 type RequiredNames<Path> = NamesIn<Path extends `${infer Head}[${string}` ? Head : Path>

@@ -5,8 +5,7 @@
  */
 
 import type { AgentAuthContext, AgentStorePermission } from '@cluster/auth'
-import { err, ok, type Result } from '@cluster/prelude'
-import { excerpt } from '@cluster/prelude/internal'
+import { err, excerpt, ok, type Result } from '@cluster/prelude'
 import * as applicationCodecs from './application-codecs.ts'
 import * as codec from './codec.ts'
 import { eventLogCodec } from './event-codec.ts'

@@ -8,8 +8,8 @@
  *
  * @see docs/decisions/053-large-files.md
  */
-import { isMajority } from '@cluster/prelude/internal'
-import { countSchema } from '@cluster/rollout/internal'
+import { isMajority } from '@cluster/prelude'
+import { countSchema } from '@cluster/rollout'
 import * as v from 'valibot'
 import { jsonCodec } from './application-codecs.ts'
 

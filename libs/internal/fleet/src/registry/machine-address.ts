@@ -3,7 +3,7 @@
  * clients never take an agent's word for it.
  */
 import type { Kv } from '@cluster/kv'
-import { canonicalIpAddress, ipAddressScope } from '@cluster/prelude/internal'
+import { canonicalIpAddress, ipAddressScope } from '@cluster/prelude'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { RegistryMachine } from './cluster-view.ts'
 import type { Keyspace } from './keyspace.ts'

@@ -1,8 +1,8 @@
 /** The names in the store: a table that decodes their pages, and the reads of the API. */
 import type { Key, Kv, KvEntry, Revision } from '@cluster/kv'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import type { NameRecord } from '@cluster/rollout'
-import { joinName } from '@cluster/rollout/internal'
+import { joinName } from '@cluster/rollout'
 import type { Keyspace } from './keyspace.ts'
 import { namePageCodec } from './name-codec.ts'
 import { setOrDelete } from './snapshot-map.ts'

@@ -1,8 +1,7 @@
 /** `StartAfter=` names units and templates, and waits until each has a ready instance on any machine. Pure. */
-import { unitStatusOf } from '@cluster/fleet-api/browser'
-import { getOrCreate } from '@cluster/prelude/internal'
-import { groupOf, type NameInstance } from '@cluster/rollout'
-import { nameOfUnit } from '@cluster/rollout/internal'
+import { unitStatusOf } from '@cluster/fleet-api'
+import { getOrCreate } from '@cluster/prelude'
+import { groupOf, type NameInstance, nameOfUnit } from '@cluster/rollout'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { ClusterView, RegistryUnit } from './cluster-view.ts'
 import type { UnitState } from './codec.ts'

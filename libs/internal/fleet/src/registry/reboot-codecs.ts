@@ -1,7 +1,6 @@
 /** Codecs for the values of coordinated reboots. None of them is in fleet. */
 import type { RebootRequest, RebootSlots } from '@cluster/rollout'
-import { rebootSlotStates, rebootSources } from '@cluster/rollout/internal'
-import { waitSchema } from '@cluster/rollout/internal/schemas'
+import { rebootSlotStates, rebootSources, waitSchema } from '@cluster/rollout'
 import * as v from 'valibot'
 import { jsonCodec } from './application-codecs.ts'
 import { epochMsSchema, sanitizeLine } from './stored-value.ts'

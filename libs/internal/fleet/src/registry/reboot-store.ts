@@ -1,7 +1,7 @@
 /** Reads and writes of the keys of coordinated reboots that do not go through a view. */
 import type { Kv } from '@cluster/kv'
 import type { RebootWrite } from '@cluster/rollout'
-import { isSlotOf } from '@cluster/rollout/internal'
+import { isSlotOf } from '@cluster/rollout'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 

@@ -3,7 +3,7 @@
  * another has a precondition. Source: docs/rules/fleet.md §4.
  */
 import type { Kv, KvEntry } from '@cluster/kv'
-import { createSerialQueue, getOrCreate } from '@cluster/prelude/internal'
+import { createSerialQueue, getOrCreate } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import { forEachYielding, runYielding } from '../yielding.ts'

@@ -1,7 +1,7 @@
 /** Removes what a machine has left in the registry, after it was revoked or before a successor takes its ID. */
 import { trustStoreKeyPaths } from '@cluster/auth/internal'
 import type { Kv, KvEntry } from '@cluster/kv'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { architectureKey, replacedMachineId } from '@cluster/scheduler/internal'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { readAtMostOneFromText } from '@cluster/unit-file/internal'

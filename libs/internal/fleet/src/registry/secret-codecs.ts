@@ -1,6 +1,6 @@
 /** Codecs for the keys of secrets. None of them is in fleet. docs/secrets.md describes the layout. */
 
-import type { Stored } from '@cluster/rollout/internal'
+import type { Stored } from '@cluster/rollout'
 import * as v from 'valibot'
 import { jsonCodec } from './application-codecs.ts'
 

@@ -1,5 +1,5 @@
 /** Writes and deletes values. The index names a value before it is written and until it is deleted, so a crash leaves no orphan. */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import type { IndexedSecret, SecretVersion } from './secret-codecs.ts'
 import type { SecretStore } from './secret-store.ts'
 

@@ -4,9 +4,8 @@
  */
 
 import type { AgentUnitReport, UnitFailureReason } from '@cluster/fleet-api'
-import { agentUnitReportSchema, decodeWire, invocationPattern } from '@cluster/fleet-api/internal'
-import { err, ok, type Result } from '@cluster/prelude'
-import { escapeControlCharacters, excerpt } from '@cluster/prelude/internal'
+import { agentUnitReportSchema, decodeWire, invocationPattern } from '@cluster/fleet-api'
+import { err, escapeControlCharacters, excerpt, ok, type Result } from '@cluster/prelude'
 import * as v from 'valibot'
 
 /** Why a stored value cannot be decoded. */

@@ -1,6 +1,6 @@
 /** Gives `unitStatusOf` the facts of a view. Pure. */
-import { type UnitStatus, unitStatusOf } from '@cluster/fleet-api/browser'
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { type UnitStatus, unitStatusOf } from '@cluster/fleet-api'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 import { triggeredUnitName } from '@cluster/unit-file'
 import { type ClusterView, type RegistryUnit, unitCurrentState } from './cluster-view.ts'
 

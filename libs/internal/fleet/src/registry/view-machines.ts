@@ -1,8 +1,8 @@
 /** Builds the machines of a view from their machine keys, dynamic metadata, cordons and reboot slots. */
 
-import { addressLabel } from '@cluster/fleet-api/internal'
+import { addressLabel } from '@cluster/fleet-api'
 import type { KvEntry } from '@cluster/kv'
-import { excerpt } from '@cluster/prelude/internal'
+import { excerpt } from '@cluster/prelude'
 import { forEachYielding, type YieldingComputation } from '../yielding.ts'
 import type { ClusterView, RegistryMachine } from './cluster-view.ts'
 import { type Cordon, decodeCordon, decodeMachine, type MachineObject } from './codec.ts'

@@ -1,7 +1,7 @@
 /** Decodes the keys of unit states and of one-time start, stop and restart commands for a `ClusterView`. */
 
 import type { KvEntry } from '@cluster/kv'
-import { excerpt } from '@cluster/prelude/internal'
+import { excerpt } from '@cluster/prelude'
 import { forEachYielding, type YieldingComputation } from '../yielding.ts'
 import type { RegistryUnitCommand } from './cluster-view.ts'
 import { decodeUnitCommand, decodeUnitState, type UnitState } from './codec.ts'

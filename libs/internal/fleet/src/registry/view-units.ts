@@ -3,8 +3,7 @@
  * still exists. Source: docs/rules/fleet.md §4 "Reading rules", traps 2, 6, 7, 56.
  */
 import type { Key, KvEntry } from '@cluster/kv'
-import { err, ok, type Result } from '@cluster/prelude'
-import { excerpt, SetMultimap } from '@cluster/prelude/internal'
+import { err, excerpt, ok, type Result, SetMultimap } from '@cluster/prelude'
 import { createTriggerAffinity, isTargetState, readPlacementSettings } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import {

@@ -1,9 +1,9 @@
-/** The port for encryption with age (https://age-encryption.org/v1). `@cluster/trust/age` implements it. */
+/** The port for encryption with age (https://age-encryption.org/v1). `@cluster/trust` implements it. */
 
 /** An X25519 key of age: `AGE-SECRET-KEY-1…` and `age1…`. */
 export type AgeKey = { readonly identity: string; readonly recipient: string }
 
-/** The encryption of secrets with age. `@cluster/trust/age` implements it, and `@cluster/testing` has a fake. */
+/** The encryption of secrets with age. `@cluster/trust` implements it, and `@cluster/testing` has a fake. */
 export type AgeCipher = {
   /** Creates a new identity (the private key) with its recipient (the public key). */
   readonly generateKey: () => Promise<AgeKey>

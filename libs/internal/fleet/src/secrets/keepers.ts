@@ -1,5 +1,5 @@
 /** Keepers are the machines that may lead. The store has the cluster's key only encrypted to them, and to itself. */
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { Keeper, SecretKeyRecord } from '../registry/secret-codecs.ts'
 import type { SecretKeyEntry, SecretStore } from '../registry/secret-store.ts'

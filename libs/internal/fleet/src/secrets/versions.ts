@@ -1,7 +1,7 @@
 /** Which version of each secret holds, and which are in use. Pure. */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import type { StoredApplication } from '@cluster/rollout'
-import { activeRecords, revisionSecrets, secretsOfCause, wantedRevision } from '@cluster/rollout/internal'
+import { activeRecords, revisionSecrets, secretsOfCause, wantedRevision } from '@cluster/rollout'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { IndexedSecret, SecretVersion } from '../registry/secret-codecs.ts'

@@ -1,12 +1,7 @@
 /** A member's end of the links and streams of other machines. See `protocol.ts`. */
-import {
-  createMessageSocketPair,
-  type Handler,
-  type MessageSocket,
-  textResponse,
-} from '@cluster/http/internal/portable'
+import { createMessageSocketPair, type Handler, type MessageSocket, textResponse } from '@cluster/http'
 import type { Clock } from '@cluster/prelude'
-import { allowManyListeners } from '@cluster/prelude/system'
+import { allowManyListeners } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
 import { withTimeLimit } from '../time-limit.ts'
 import { linkPath, type StreamRequest } from './protocol.ts'

@@ -1,8 +1,13 @@
 /** A machine's end of its links: keeps one to every member, and opens the streams that they ask for. See `protocol.ts`. */
-import type { MessageSocket } from '@cluster/http/internal/portable'
-import { type Clock, describeError, type Logger, type Random } from '@cluster/prelude'
-import { msUntilWholeSecond } from '@cluster/prelude/internal'
-import { allowManyListeners } from '@cluster/prelude/system'
+import type { MessageSocket } from '@cluster/http'
+import {
+  allowManyListeners,
+  type Clock,
+  describeError,
+  type Logger,
+  msUntilWholeSecond,
+  type Random,
+} from '@cluster/prelude'
 import { linkPath, streamIdPattern } from './protocol.ts'
 
 /** The way from this machine to the members of a cluster that has its own CA. */

@@ -1,6 +1,6 @@
 /** The messages of a log stream, and the filter of its lines. Pure. */
 import type { FleetLogLine } from '@cluster/fleet-api'
-import { withoutEscapeSequences } from '@cluster/unit-manager/internal'
+import { withoutEscapeSequences } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import type { RequestOf } from './protocol.ts'
 

@@ -1,8 +1,8 @@
 /** Reads the log of one machine: on a stream, or through the store if the machine has no link to this one. */
 import type { MergedLogLine } from '@cluster/fleet-api'
-import type { MessageSocket } from '@cluster/http/internal/portable'
+import type { MessageSocket } from '@cluster/http'
 import type { Clock } from '@cluster/prelude'
-import { createChannel } from '@cluster/prelude/internal'
+import { createChannel } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import { logLinesMax, type RemoteLogs } from '../remote-logs.ts'

@@ -1,9 +1,7 @@
 /** Merges the logs of several machines: past lines by their times, and new lines as they arrive. */
 import type { MergedLogLine } from '@cluster/fleet-api'
-import { createRepeatFilter, type ServerLogEvent } from '@cluster/fleet-api/internal'
-import { describeError } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
-import { allowManyListeners } from '@cluster/prelude/system'
+import { createRepeatFilter, type ServerLogEvent } from '@cluster/fleet-api'
+import { allowManyListeners, describeError, getOrCreate } from '@cluster/prelude'
 import { epsilonMs, followLines, type LogReader, readPastLines } from './machine-log.ts'
 import type { RequestOf } from './protocol.ts'
 

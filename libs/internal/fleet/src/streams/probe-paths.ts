@@ -1,7 +1,7 @@
 /** A member's side of the stream on which a machine says which paths it has. */
 
 import type { Clock } from '@cluster/prelude'
-import { type PathState, pathStates } from '@cluster/unit-manager/internal'
+import { type PathState, pathStates } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import { forEachLimited } from '../for-each-limited.ts'
 import { withTimeLimit } from '../time-limit.ts'

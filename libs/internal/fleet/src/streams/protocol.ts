@@ -3,8 +3,8 @@
  * *link*, to every member. The member sends a random ID on it, and the machine opens another WebSocket for that ID: the
  * *stream*. Its first message is the member's request.
  */
-import { invocationPattern } from '@cluster/fleet-api/internal'
-import type { MessageSocket } from '@cluster/http/internal/portable'
+import { invocationPattern } from '@cluster/fleet-api'
+import type { MessageSocket } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
 import * as v from 'valibot'
 import { FleetError } from '../errors.ts'

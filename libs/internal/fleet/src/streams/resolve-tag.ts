@@ -1,6 +1,6 @@
 /** The stream on which a machine pulls a tag, and sends its digest. */
 
-import { createKeyedSerialQueue, valueOr } from '@cluster/prelude/internal'
+import { createKeyedSerialQueue, valueOr } from '@cluster/prelude'
 import type { ContainerImage, TagResolution } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import { blob as base64 } from '../registry/application-codecs.ts'

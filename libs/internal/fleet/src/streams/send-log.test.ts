@@ -1,5 +1,5 @@
-import { createMessageSocketPair } from '@cluster/http/internal/portable'
-import { systemClock } from '@cluster/prelude/system'
+import { createMessageSocketPair } from '@cluster/http'
+import { systemClock } from '@cluster/prelude'
 import type { JournalScan } from '@cluster/unit-manager'
 import { expect, it } from 'vitest'
 import { createSecretMask } from '../agent/secret-mask.ts'

@@ -1,8 +1,8 @@
 /** A machine's end of a log stream: reads the journal, masks secrets, filters, and sends batches of lines. */
-import type { MessageSocket } from '@cluster/http/internal/portable'
+import type { MessageSocket } from '@cluster/http'
 import type { Clock } from '@cluster/prelude'
 import type { JournalEntry, JournalScan } from '@cluster/unit-manager'
-import { maskLogLine } from '@cluster/unit-manager/internal'
+import { maskLogLine } from '@cluster/unit-manager'
 import { withheldText } from '../remote-logs.ts'
 import { batchLimits, compileLogFilter, type LogReply, type UnitLine } from './log-lines.ts'
 import type { RequestOf } from './protocol.ts'

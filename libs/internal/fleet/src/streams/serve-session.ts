@@ -1,6 +1,6 @@
 /** A machine's end of a session. The member passes the messages of `exec-routes.ts` on as they are. */
-import { encodeExecData, execClientMessage, execInputWindow } from '@cluster/fleet-api/internal'
-import type { MessageSocket } from '@cluster/http/internal/portable'
+import { encodeExecData, execClientMessage, execInputWindow } from '@cluster/fleet-api'
+import type { MessageSocket } from '@cluster/http'
 import type { OpenUnitSession, UnitSession } from '@cluster/unit-manager'
 import { FleetError } from '../errors.ts'
 import { parseStoredJson } from '../registry/stored-value.ts'

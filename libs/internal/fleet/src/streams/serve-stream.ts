@@ -1,10 +1,9 @@
 /** Serves the streams that members open to this machine, within its limits. */
 
-import type { MessageSocket } from '@cluster/http/internal/portable'
+import type { MessageSocket } from '@cluster/http'
 import type { Clock } from '@cluster/prelude'
-import { yieldToEventLoop } from '@cluster/prelude/system'
-import type { MachineUsage, OpenUnitSession } from '@cluster/unit-manager'
-import type { PathState } from '@cluster/unit-manager/internal'
+import { yieldToEventLoop } from '@cluster/prelude'
+import type { MachineUsage, OpenUnitSession, PathState } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
 import { FleetError } from '../errors.ts'
 import { parseStoredJson } from '../registry/stored-value.ts'

@@ -1,6 +1,5 @@
 /** The usage stream: a machine sends its counters once. */
-import { type Clock, describeError, err, ok, type Result } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { type Clock, describeError, err, getOrCreate, ok, type Result } from '@cluster/prelude'
 import type { MachineUsage } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import { createSemaphore, withPermit } from '../semaphore.ts'

@@ -1,5 +1,5 @@
 import { needsNoJsonEscaping } from '@cluster/go-text'
-import { portableLatin1Codec } from '@cluster/prelude/internal'
+import { portableLatin1Codec } from '@cluster/prelude'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { SlabAllocator } from './byte-slabs.ts'

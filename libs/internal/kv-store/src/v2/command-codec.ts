@@ -1,6 +1,6 @@
 /** Encodes commands as Raft log entries; see docs/formats/keyspace.md. `set` is the hot path. */
 import type { ByteString, Latin1Codec } from '@cluster/prelude'
-import { portableLatin1Codec } from '@cluster/prelude/internal'
+import { portableLatin1Codec } from '@cluster/prelude'
 import { KvStoreError } from '../errors.ts'
 import { ByteReader, varintBytesMax, writeVarint } from '../varint.ts'
 import type { CompareCondition, StoreCommand } from './command.ts'

@@ -1,6 +1,6 @@
 /** Rebuilds a store from a snapshot that arrives in chunks; see docs/formats/keyspace.md. */
 import type { ByteString, Latin1Codec } from '@cluster/prelude'
-import { assert, portableLatin1Codec } from '@cluster/prelude/internal'
+import { assert, portableLatin1Codec } from '@cluster/prelude'
 import { KvStoreError } from '../errors.ts'
 import { ByteReader } from '../varint.ts'
 import type { StoreNode } from './event.ts'

@@ -1,5 +1,5 @@
 /** Serializes a point-in-time copy of the store into snapshot chunks; see docs/formats/keyspace.md. */
-import { portableLatin1Codec } from '@cluster/prelude/internal'
+import { portableLatin1Codec } from '@cluster/prelude'
 import { varintBytesMax, writeVarint } from '../varint.ts'
 import type { StoreEvent, StoreNode } from './event.ts'
 import { type NodeSlot, nameLengthMask, slotFieldOffset } from './slot-table.ts'

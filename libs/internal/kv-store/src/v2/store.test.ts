@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { StoreCommand, StoreCommandResult, StoreEvent, StoreNode, Watcher } from '../v2.ts'
+import type { StoreCommand, StoreCommandResult, StoreEvent, StoreNode, Watcher } from '../index.ts'
 import { createStore } from './store.ts'
 
 const nowMs = 1_700_000_000_000

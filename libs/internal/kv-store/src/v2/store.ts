@@ -3,7 +3,7 @@
  * and its effect on the stats, follow docs/rules/etcd-v2.md §1.6, §1.7, §2 and §3.2.
  */
 import type { ByteString, Latin1Codec } from '@cluster/prelude'
-import { assert, portableLatin1Codec } from '@cluster/prelude/internal'
+import { assert, portableLatin1Codec } from '@cluster/prelude'
 import { toClientKeyPath } from './client-path.ts'
 import type {
   CompareCondition,

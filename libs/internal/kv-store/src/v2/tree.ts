@@ -8,7 +8,7 @@
  */
 import { needsNoJsonEscaping } from '@cluster/go-text'
 import type { ByteString, Latin1Codec } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { SlabAllocator } from './byte-slabs.ts'
 import type { StoreNode } from './event.ts'
 import { ChildNameHashTable, finalizeHash, hashCharacter } from './name-index.ts'

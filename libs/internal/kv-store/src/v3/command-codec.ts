@@ -1,6 +1,6 @@
 /** Encodes commands as Raft log entries; see docs/formats/mvcc.md. */
 import type { Latin1Codec } from '@cluster/prelude'
-import { portableLatin1Codec } from '@cluster/prelude/internal'
+import { portableLatin1Codec } from '@cluster/prelude'
 import { KvStoreError } from '../errors.ts'
 import { ByteReader, ByteWriter } from '../varint.ts'
 import {
@@ -45,25 +45,25 @@ export const isMvccCommand = (command: { readonly kind: string }): command is Mv
 export const isEncodedMvccCommand = (bytes: Uint8Array): boolean => bytes[0] === mvccTag
 
 /** An upper bound for the encoded size of a command, in bytes. */
-export function encodedSizeMax(command: MvccCommand): number {
+export function encodedMvccSizeMax(command: MvccCommand): number {
   if (command.kind === 'put') return fixedBytesMax + command.key.length + command.value.length
   if (command.kind === 'lease-renew') return fixedBytesMax + 10 * command.ids.length
   if (command.kind !== 'txn') return 'key' in command ? rangeSizeMax(command) : fixedBytesMax
   let size = fixedBytesMax
   for (const one of command.compare) size += rangeSizeMax(one) + (one.target === 'value' ? one.operand.length : 0)
-  for (const one of command.success) size += encodedSizeMax(one)
-  for (const one of command.failure) size += encodedSizeMax(one)
+  for (const one of command.success) size += encodedMvccSizeMax(one)
+  for (const one of command.failure) size += encodedMvccSizeMax(one)
   return size
 }
 
 const rangeSizeMax = ({ key, rangeEnd = '' }: KeyRange): number => fixedBytesMax + key.length + rangeEnd.length
 
 /**
- * Encodes a valid command at `at` and returns the end offset. `into` must have room for `encodedSizeMax` bytes.
+ * Encodes a valid command at `at` and returns the end offset. `into` must have room for `encodedMvccSizeMax` bytes.
  *
  * @throws RangeError or InvariantError for a value that would not decode to itself, such as a fraction
  */
-export function encodeCommand(
+export function encodeMvccCommand(
   command: MvccCommand,
   into: Uint8Array,
   at: number,
@@ -158,7 +158,7 @@ const flagsOf = (first = false, second = false, third = false, fourth = false): 
  *
  * @throws KvStoreError `kv-store/unknown-version`, `kv-store/invalid-command`
  */
-export function decodeCommand(bytes: Uint8Array, codec: Latin1Codec = portableLatin1Codec): MvccCommand {
+export function decodeMvccCommand(bytes: Uint8Array, codec: Latin1Codec = portableLatin1Codec): MvccCommand {
   if (isEncodedMvccCommand(bytes) && bytes.length > 1 && bytes[1] !== formatVersion) {
     throw new KvStoreError('kv-store/unknown-version', `the v3 command has format version ${bytes[1]}`, {
       hint: 'start the program that wrote it, or a newer one',

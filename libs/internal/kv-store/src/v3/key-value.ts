@@ -1,6 +1,6 @@
 /** etcd's `mvccpb.KeyValue`, which the store keeps in its protobuf encoding. */
 import type { ByteString, Latin1Codec } from '@cluster/prelude'
-import { getOrCreate, portableLatin1Codec } from '@cluster/prelude/internal'
+import { getOrCreate, portableLatin1Codec } from '@cluster/prelude'
 import { ByteReader, type ByteWriter } from '../varint.ts'
 
 /** A protobuf `mvccpb.KeyValue`: a view of the store's memory that stays valid and never changes. Do not write to it. */

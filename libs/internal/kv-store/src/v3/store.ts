@@ -1,6 +1,6 @@
 /** The MVCC store: dispatches commands, and holds the rules for compaction, leases and alarms. */
 import type { Latin1Codec } from '@cluster/prelude'
-import { portableLatin1Codec } from '@cluster/prelude/internal'
+import { portableLatin1Codec } from '@cluster/prelude'
 import { type Alarm, type LeaseId, type MvccCommand, type MvccErrorCode, type MvccOutcome, refuse } from './command.ts'
 import { pinHistory } from './pinned-history.ts'
 import { hashHistory, loadContent, SnapshotReader, writeSnapshot } from './snapshot.ts'

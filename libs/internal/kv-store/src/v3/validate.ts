@@ -36,7 +36,7 @@ export function validateCommand(
   const code = checkOperation(command, txnOperationsMax)
   if (code !== undefined) return refuse(code)
   if (command.kind !== 'txn') return undefined
-  // A raised limit allows longer lists, but no deeper nesting than `decodeCommand` reads back from the log.
+  // A raised limit allows longer lists, but no deeper nesting than `decodeMvccCommand` reads back from the log.
   if (txnOperationsMax > mvccLimits.txnOperationsMax && depthOf(command) >= mvccLimits.txnOperationsMax)
     return refuse('too-many-operations')
   const total = flatten(command).reduce((sum, part) => sum + 1 + (part.kind === 'txn' ? part.compare.length : 0), 0)

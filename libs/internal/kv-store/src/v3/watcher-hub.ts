@@ -4,7 +4,7 @@
  * watchers, so one revision costs a bounded time for each watcher, however many keys it changes.
  */
 import type { ByteString } from '@cluster/prelude'
-import { SetMultimap } from '@cluster/prelude/internal'
+import { SetMultimap } from '@cluster/prelude'
 import { endOf, prefixRange } from './key-range.ts'
 import { keyOf } from './key-value.ts'
 import type { State } from './state.ts'

@@ -1,7 +1,7 @@
 import { isClusterError } from '@cluster/prelude'
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { expect } from 'vitest'
-import { createMvccStore, decodeCommand, type MvccStore, prefixRange, validateCommand } from '../../src/v3.ts'
+import { createMvccStore, decodeMvccCommand, type MvccStore, prefixRange, validateCommand } from '../../src/index.ts'
 import { createDraws } from '../v3/draw-command.ts'
 import { encode, partsOf, reclaimAll, render, restore } from '../v3/support.ts'
 
@@ -22,7 +22,7 @@ const isShort = (bytes: Uint8Array): boolean => bytes.length < 2000
 function read(input: string): MvccStore {
   const [bytes, store] = [new Uint8Array(Buffer.from(input.slice(1), 'latin1')), createMvccStore({ nodeKeysMax: 4 })]
   if (input.startsWith('s')) return restore(store, [bytes])
-  const command = decodeCommand(bytes)
+  const command = decodeMvccCommand(bytes)
   if (validateCommand(command) === undefined) applyRandom(store, 1, 10).apply(command, at)
   return store
 }

@@ -1,7 +1,7 @@
 import { isClusterError } from '@cluster/prelude'
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { expect } from 'vitest'
-import { createSnapshotRestorer, createStore, type Store } from '../../src/v2.ts'
+import { createSnapshotRestorer, createStore, type Store } from '../../src/index.ts'
 
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
 

@@ -8,7 +8,7 @@ import {
   prefixRange,
   type RangeRequest,
   type TxnRequest,
-} from '../../src/v3.ts'
+} from '../../src/index.ts'
 
 export const at = { timeMs: 0 }
 export const all = prefixRange('')

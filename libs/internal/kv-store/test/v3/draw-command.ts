@@ -12,7 +12,7 @@ import {
   sortOrders,
   sortTargets,
   validateCommand,
-} from '../../src/v3.ts'
+} from '../../src/index.ts'
 
 export function createDraws(seed: number, store: Pick<MvccStore, 'revision' | 'compactRevision'>) {
   const random = seededRandom(seed)

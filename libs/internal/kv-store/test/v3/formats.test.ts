@@ -7,8 +7,8 @@ import {
   type Compare,
   compareResults,
   createMvccStore,
-  decodeCommand,
   decodeKeyValue,
+  decodeMvccCommand,
   isEncodedMvccCommand,
   isMvccCommand,
   type MvccCommand,
@@ -16,7 +16,7 @@ import {
   type Operation,
   sortOrders,
   sortTargets,
-} from '../../src/v3.ts'
+} from '../../src/index.ts'
 import { applyAll, at, compact, del, get, grant, put, storeAfter, txn } from './commands.ts'
 import { encode, finish, partsOf, reclaimAll, restore, throughLog } from './support.ts'
 
@@ -59,7 +59,7 @@ describe('a command', () => {
   const fields = <Shape>(model: { [Name in keyof Shape]: fc.Arbitrary<Shape[Name]> }) =>
     fc.record(model, { noNullPrototype: true })
   const one = fc.constantFrom
-  // Long enough that a field which `encodedSizeMax` leaves out does not fit into its slack.
+  // Long enough that a field which `encodedMvccSizeMax` leaves out does not fit into its slack.
   const value = fc.oneof(fc.uint8Array({ maxLength: 3 }), fc.constant(new Uint8Array(3000).fill(0xfe)))
   const key = value.map((bytes) => Buffer.from(bytes).toString('latin1'))
   const [flag, number] = [fc.boolean(), fc.oneof(fc.integer({ min: -2, max: 200 }), fc.maxSafeInteger())]
@@ -109,7 +109,7 @@ describe('a command', () => {
     fc.assert(
       fc.property(arbitrary, (command) => {
         const bytes = encode(command)
-        deepStrictEqual(decodeCommand(bytes), command)
+        deepStrictEqual(decodeMvccCommand(bytes), command)
         return isMvccCommand(command) && isEncodedMvccCommand(bytes)
       }),
       { numRuns: 60 },
@@ -123,7 +123,7 @@ describe('a command', () => {
   })
 
   it('is refused if a transaction holds a command that is no operation', () =>
-    expect(() => decodeCommand(Buffer.from(packed('8301 03 00 01 0401 00'), 'hex'))).toThrow('not a v3 command'))
+    expect(() => decodeMvccCommand(Buffer.from(packed('8301 03 00 01 0401 00'), 'hex'))).toThrow('not a v3 command'))
 })
 
 describe('a snapshot', () => {

@@ -1,7 +1,7 @@
 /** Reclaiming memory changes no result: not of the index, not of the history, and not of a reader that is under way. */
 import { sampleSeeds } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
-import { createMvccStore, decodeKeyValue, type EncodedKeyValue, type MvccStore } from '../../src/v3.ts'
+import { createMvccStore, decodeKeyValue, type EncodedKeyValue, type MvccStore } from '../../src/index.ts'
 import { all, applyAll, at, compact, del, get, grant, put, storeAfter, txn } from './commands.ts'
 import { createDraws } from './draw-command.ts'
 import { finish, partsOf, reclaimAll, restore } from './support.ts'

@@ -1,7 +1,7 @@
 /** Snapshots, imports and log entries that are well-framed, but that no store could have written. */
 import { describe, expect, it } from 'vitest'
+import { createMvccStore, decodeMvccCommand, type KeyValue, type MvccCommand } from '../../src/index.ts'
 import { mvccTag } from '../../src/v3/command-codec.ts'
-import { createMvccStore, decodeCommand, type KeyValue, type MvccCommand } from '../../src/v3.ts'
 import { encode, partsOf, restore } from './support.ts'
 
 const at = { timeMs: 0 }
@@ -100,7 +100,7 @@ describe('a log entry', () => {
     ['has an unknown kind', entry.with(2, 99), 'kv-store/invalid-command'],
     ['has a newer format', entry.with(1, 99), 'kv-store/unknown-version'],
   ])('is refused if it %s', (_, bytes, code) =>
-    expect(() => decodeCommand(Uint8Array.from(bytes))).toThrow(expect.objectContaining({ code })),
+    expect(() => decodeMvccCommand(Uint8Array.from(bytes))).toThrow(expect.objectContaining({ code })),
   )
 
   it.each<MvccCommand>([

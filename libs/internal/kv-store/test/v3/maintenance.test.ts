@@ -1,6 +1,6 @@
 /** Alarms, leases, and hashes. */
 import { describe, expect, it } from 'vitest'
-import { type Alarm, createMvccStore, type MvccCommand } from '../../src/v3.ts'
+import { type Alarm, createMvccStore, type MvccCommand } from '../../src/index.ts'
 import { at, compact, del, get, grant, put, storeAfter, txn } from './commands.ts'
 import { finish, reclaimAll } from './support.ts'
 

@@ -1,7 +1,7 @@
 /** Random commands against a naive model, while watchers lag, snapshots are read and memory is reclaimed. */
 import { sampleSeeds } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
-import { createMvccStore, decodeKeyValue, type MvccStore, type WatchRequest } from '../../src/v3.ts'
+import { createMvccStore, decodeKeyValue, type MvccStore, type WatchRequest } from '../../src/index.ts'
 import { createDraws } from './draw-command.ts'
 import { NaiveStore } from './naive-store.ts'
 import { finish, partsOf, reclaimAll, render, restore, throughLog } from './support.ts'

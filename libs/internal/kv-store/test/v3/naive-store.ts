@@ -8,7 +8,7 @@ import type {
   Operation,
   RangeRequest,
   WatchRequest,
-} from '../../src/v3.ts'
+} from '../../src/index.ts'
 
 type Keys = Map<string, KeyValue>
 export type NaiveEvent = { type: 'put' | 'delete'; revision: number; kv: KeyValue; prevKv: KeyValue | undefined }

@@ -11,7 +11,7 @@ import {
   type RangeRequest,
   sortOrders,
   sortTargets,
-} from '../../src/v3.ts'
+} from '../../src/index.ts'
 import { all, at, compact, del, get, grant, put, storeAfter, txn } from './commands.ts'
 import { NaiveStore } from './naive-store.ts'
 import { render } from './support.ts'

@@ -1,17 +1,17 @@
 import { describe, expect, it, vi } from 'vitest'
-import { KeyIndex } from '../../src/v3/key-index.ts'
-import { VersionTable } from '../../src/v3/version-table.ts'
 import {
   createMvccStore,
-  decodeCommand,
   decodeKeyValue,
+  decodeMvccCommand,
   type MvccCommand,
   type MvccStore,
   type Operation,
   prefixRange,
   type RangeRequest,
   validateCommand,
-} from '../../src/v3.ts'
+} from '../../src/index.ts'
+import { KeyIndex } from '../../src/v3/key-index.ts'
+import { VersionTable } from '../../src/v3/version-table.ts'
 import { all, at, del, put, storeAfter, txn } from './commands.ts'
 import { encode, finish, partsOf, reclaimAll, restore } from './support.ts'
 
@@ -201,7 +201,7 @@ describe('alarms', () => {
     expect(store.alarms).toEqual([alarm])
     const outcomes = commands.map((command) => store.apply(command, at))
     expect(outcomes.map((outcome) => (outcome.kind === 'refused' ? outcome.code : outcome.kind))).toEqual(expected)
-    expect(store.apply(decodeCommand(encode({ ...activate, action: 'deactivate' })), at)).toMatchObject({
+    expect(store.apply(decodeMvccCommand(encode({ ...activate, action: 'deactivate' })), at)).toMatchObject({
       alarms: [alarm],
     })
     expect(store.apply(put('a'), at).kind).toBe('put')

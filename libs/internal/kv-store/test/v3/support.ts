@@ -1,11 +1,11 @@
 import {
-  decodeCommand,
   decodeKeyValue,
-  encodeCommand,
-  encodedSizeMax,
+  decodeMvccCommand,
+  encodedMvccSizeMax,
+  encodeMvccCommand,
   type MvccCommand,
   type MvccStore,
-} from '../../src/v3.ts'
+} from '../../src/index.ts'
 
 /** A result as text, with its KeyValues decoded. */
 export const render = (result: unknown): string =>
@@ -20,11 +20,11 @@ export const render = (result: unknown): string =>
   })
 
 export function encode(command: MvccCommand): Uint8Array {
-  const bytes = new Uint8Array(encodedSizeMax(command))
-  return bytes.subarray(0, encodeCommand(command, bytes, 0))
+  const bytes = new Uint8Array(encodedMvccSizeMax(command))
+  return bytes.subarray(0, encodeMvccCommand(command, bytes, 0))
 }
 
-export const throughLog = (command: MvccCommand): MvccCommand => decodeCommand(encode(command))
+export const throughLog = (command: MvccCommand): MvccCommand => decodeMvccCommand(encode(command))
 
 export const partsOf = (store: MvccStore): Uint8Array[] => Array.from(store.snapshot(), (part) => part.slice())
 

@@ -10,7 +10,7 @@ import {
   type Operation,
   type TxnRequest,
   validateCommand,
-} from '../../src/v3.ts'
+} from '../../src/index.ts'
 import { compact, del, get, grant, put, storeAfter, txn } from './commands.ts'
 
 /** A place names the branch at each level of nesting: `s` for success, `f` for failure. */

@@ -7,7 +7,7 @@ import {
   type MvccWatcher,
   prefixRange,
   type WatchRequest,
-} from '../../src/v3.ts'
+} from '../../src/index.ts'
 import { all, applyAll, at, compact, del, grant, put, storeAfter, txn } from './commands.ts'
 import { NaiveStore } from './naive-store.ts'
 import { partsOf, reclaimAll, render, restore } from './support.ts'

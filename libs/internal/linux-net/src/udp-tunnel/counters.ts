@@ -1,5 +1,5 @@
 /** The tunnel's counters, in shared memory: the worker thread writes them and the main thread reads them. */
-import type { UdpTunnelCounters, UdpTunnelDropReason } from '../state/udp-tunnel.ts'
+import type { UdpTunnelCounters, UdpTunnelDropReason } from '@cluster/net-state'
 
 const places = {
   sentPackets: 0,

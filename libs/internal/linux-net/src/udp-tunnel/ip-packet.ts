@@ -1,5 +1,5 @@
 /** The fields of an IPv4 packet (RFC 791) that a tunnel looks at, read in place. */
-import type { UdpTunnelDropReason } from '../state/udp-tunnel.ts'
+import type { UdpTunnelDropReason } from '@cluster/net-state'
 
 export const protocolIcmp = 1
 export const protocolTcp = 6

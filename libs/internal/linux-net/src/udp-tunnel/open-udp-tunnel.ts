@@ -2,10 +2,10 @@
 
 import { closeSync, writeSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
+import type { UdpTunnel, UdpTunnelOptions, UdpTunnelPeer } from '@cluster/net-state'
 import { createHandle } from '@cluster/prelude'
 import { parseIp4 } from '@cluster/subnet'
 import { LinuxNetError } from '../errors.ts'
-import type { UdpTunnel, UdpTunnelOptions, UdpTunnelPeer } from '../state/udp-tunnel.ts'
 import { SharedTunnelCounters } from './counters.ts'
 import {
   requestCountAtomicIndex,
@@ -22,7 +22,7 @@ type Opened = Extract<TunnelThreadMessage, { type: 'opened' }>
  * device and its routes are gone. Needs CAP_NET_ADMIN.
  * @throws LinuxNetError `linux-net/ffi-unavailable`, `linux-net/tun-unavailable`, `linux-net/udp-socket`, `linux-net/bad-tunnel-peer`.
  *
- * @param options with `workerFile`, the built file of `@cluster/linux-net/udp-tunnel-worker`
+ * @param options with `workerFile`, a built file that calls `runUdpTunnelWorker`
  */
 export async function openUdpTunnel(
   options: UdpTunnelOptions & { readonly workerFile: string | URL },

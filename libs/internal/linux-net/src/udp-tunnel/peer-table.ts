@@ -2,9 +2,10 @@
  * Longest-prefix match from an address to a peer. Nested prefixes are flattened into disjoint ranges for a binary
  * search. The table consists of typed arrays, which are cheap to send to the worker thread.
  */
+
+import type { UdpTunnelPeer } from '@cluster/net-state'
 import { parseIp4, parseNet4 } from '@cluster/subnet'
 import { ip4PrefixSize } from '@cluster/subnet/internal'
-import type { UdpTunnelPeer } from '../state/udp-tunnel.ts'
 
 /** A lookup table from overlay address ranges to peers. IPv4 addresses are unsigned 32-bit numbers. */
 export type PeerTable = {

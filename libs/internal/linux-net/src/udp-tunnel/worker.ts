@@ -64,6 +64,9 @@ function failureOf(error: unknown): TunnelThreadMessage {
   return { type: 'failed', code, message, hint, cause }
 }
 
-const say = (message: TunnelThreadMessage): void => parentPort?.postMessage(message)
-const data: TunnelThreadData = workerData
-runThread(data, say).catch((error: unknown) => say(failureOf(error)))
+/** The main function of the thread. A program calls it in the file that it passes as `workerFile`. */
+export function runUdpTunnelWorker(): void {
+  const say = (message: TunnelThreadMessage): void => parentPort?.postMessage(message)
+  const data: TunnelThreadData = workerData
+  runThread(data, say).catch((error: unknown) => say(failureOf(error)))
+}

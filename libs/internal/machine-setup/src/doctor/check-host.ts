@@ -1,8 +1,7 @@
 /** Checks a machine for the common causes of trouble in a cluster, and suggests a remedy for each. */
 
 import { dirname } from 'node:path'
-import { isFleetApiError } from '@cluster/fleet-api/browser'
-import { defaultConfigFile } from '@cluster/fleet-api/internal'
+import { defaultConfigFile, isFleetApiError } from '@cluster/fleet-api'
 import { pluralize } from '@cluster/fleet-ops/internal'
 import { isClusterError } from '@cluster/prelude'
 import { parseSubnetEnv } from '@cluster/subnet'

@@ -1,6 +1,14 @@
 /** Checks what `fleetctl names setup` has set up: the name server, and the way to it from the machine and its containers. */
-import { nameServerName, parseNameServers, resolvConfPath, upstreamConfPath } from '@cluster/dns/internal/host'
-import { clusterDomain, nameServerAddress, zoneFilePath } from '@cluster/dns/internal/zone'
+
+import {
+  clusterDomain,
+  nameServerAddress,
+  nameServerName,
+  parseNameServers,
+  resolvConfPath,
+  upstreamConfPath,
+  zoneFilePath,
+} from '@cluster/dns'
 import { pluralize } from '@cluster/fleet-ops/internal'
 import { type HostCheckResult, type HostProbe, resultsAbout } from './host-probe.ts'
 

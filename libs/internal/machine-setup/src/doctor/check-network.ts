@@ -1,5 +1,5 @@
 /** The host checks that depend on fleet.conf: port conflicts, connections to the store's members, and clock skew. */
-import { defaultConfigFile, defaultStoreEndpoint } from '@cluster/fleet-api/internal'
+import { defaultConfigFile, defaultStoreEndpoint } from '@cluster/fleet-api'
 import { isClusterError } from '@cluster/prelude'
 import { trustFiles } from '../layout.ts'
 import { checkAddress } from './check-address.ts'

@@ -1,5 +1,5 @@
 /** The interface through which `fleetctl doctor` inspects a machine, and the results of its checks. */
-import type { NameServerStatus } from '@cluster/dns/internal/host'
+import type { NameServerStatus } from '@cluster/dns'
 
 /** What can be wrong. tools/lab/e2e-install/doctor.e2e.test.ts types the remedy of each kind. */
 export type HostProblemKind =

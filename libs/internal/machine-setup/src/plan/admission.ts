@@ -1,6 +1,6 @@
 /** What `join`, `rejoin` and `readdress` share: a certificate from a member, a place in the store, and fleet.conf. */
 import { err, ok, type Result } from '@cluster/prelude'
-import type { JoinPreview } from '@cluster/trust/internal'
+import type { JoinPreview } from '@cluster/trust'
 import type { Admission, Application, Facts, Machine } from '../facts.ts'
 import type { Settings } from '../fleet-conf.ts'
 import { filesBesideStore, memberUrls, trustFiles } from '../layout.ts'

@@ -1,5 +1,5 @@
 /** A copy of a machine's disk must not take the place of the original, which still runs. Undefined means: go on. */
-import { isIpAddress } from '@cluster/http/internal'
+import { isIpAddress } from '@cluster/http'
 import type { Facts, Machine } from '../facts.ts'
 import { ask, type Plan, refuse } from './plan.ts'
 import { peerHost } from './settings.ts'

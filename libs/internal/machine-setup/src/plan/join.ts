@@ -1,6 +1,6 @@
 /** `join`: makes this machine work in the cluster of a token, at the address that it has now and with the members that there are now. */
-import { isIpAddress, urlHostname } from '@cluster/http/internal'
-import { canonicalIpAddress } from '@cluster/prelude/internal'
+import { isIpAddress, urlHostname } from '@cluster/http'
+import { canonicalIpAddress } from '@cluster/prelude'
 import type { JoinCheck, JoinToken } from '@cluster/trust'
 import type { Facts, Machine, RequestOf } from '../facts.ts'
 import { memberUrls, portsFrom, trustFiles } from '../layout.ts'

@@ -1,7 +1,7 @@
 /** `readdress`: makes this machine work at its new address, and with the new addresses of the members if those have changed too. */
-import { urlHostname } from '@cluster/http/internal'
-import { canonicalIpAddress } from '@cluster/prelude/internal'
-import { siblingUrl } from '@cluster/trust/internal/ports'
+import { urlHostname } from '@cluster/http'
+import { canonicalIpAddress } from '@cluster/prelude'
+import { siblingUrl } from '@cluster/trust'
 import type { Facts, RequestOf } from '../facts.ts'
 import { filesBesideStore, memberUrls } from '../layout.ts'
 import type { Step } from '../step.ts'

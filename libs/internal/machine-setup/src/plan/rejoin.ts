@@ -1,6 +1,6 @@
 /** `rejoin`: replaces this member's copy of the store with a new one from the other members. */
-import { urlHostname } from '@cluster/http/internal'
-import { siblingUrl } from '@cluster/trust/internal/ports'
+import { urlHostname } from '@cluster/http'
+import { siblingUrl } from '@cluster/trust'
 import type { Facts } from '../facts.ts'
 import { memberUrls } from '../layout.ts'
 import { planAdmission } from './admission.ts'

@@ -1,6 +1,6 @@
 /** What fleet.conf says about a machine, and what the procedures write into it. */
-import { urlHostname } from '@cluster/http/internal'
-import { siblingUrl } from '@cluster/trust/internal/ports'
+import { urlHostname } from '@cluster/http'
+import { siblingUrl } from '@cluster/trust'
 import type { Machine } from '../facts.ts'
 import type { Settings } from '../fleet-conf.ts'
 import { memberUrls, urlPrefixAt, urlsIn } from '../layout.ts'

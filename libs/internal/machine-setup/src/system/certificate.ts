@@ -1,16 +1,17 @@
 /** Asks the members for this machine's certificate, or for what they would answer. */
 import { writeFileAtomic } from '@cluster/fs'
 import { describeError, isClusterError } from '@cluster/prelude'
-import { type JoinTarget, joinCluster } from '@cluster/trust'
 import {
   createMachineCsr,
   createNextMachineCsr,
+  type JoinTarget,
+  joinCluster,
   peekMachineCsr,
   peekNextMachineCsr,
+  previewJoin,
   resolveTrustDirectoryPaths,
   writeMachineCredentials,
-} from '@cluster/trust/files'
-import { previewJoin } from '@cluster/trust/internal'
+} from '@cluster/trust'
 import type { Admission, Application, Facts } from '../facts.ts'
 import type { SetupHost } from '../host.ts'
 

@@ -4,22 +4,14 @@ import { execFile } from 'node:child_process'
 import { lookup, Resolver } from 'node:dns/promises'
 import { readFile, statfs } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import {
-  findInterfaceToward,
-  hasHostAddress,
-  isInSubnetOf,
-  listInterfaceAddresses,
-  nodeCommand,
-} from '@cluster/daemon/system'
-import { nameServerName, statusName } from '@cluster/dns/internal/host'
-import { nameServerAddress } from '@cluster/dns/internal/zone'
-import { connectFleet, defaultEndpoint, type FleetClient } from '@cluster/fleet-api'
-import { defaultConfigFile } from '@cluster/fleet-api/internal'
+import { findInterfaceToward, hasHostAddress, isInSubnetOf, listInterfaceAddresses, nodeCommand } from '@cluster/daemon'
+import { nameServerAddress, nameServerName, statusName } from '@cluster/dns'
+import { connectFleet, defaultConfigFile, defaultEndpoint, type FleetClient } from '@cluster/fleet-api'
 import { type ClientTls, createHttpClient, type FetchRequest, getHeader } from '@cluster/http'
 import { findLocalStoreEndpoint, parseSavedMembers, resolveEndpoint } from '@cluster/kv-client/internal'
 import type { Clock, Handle } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
-import { checkTrustDirectory, readJoinedAddress, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { systemClock } from '@cluster/prelude'
+import { checkTrustDirectory, readJoinedAddress, resolveTrustDirectoryPaths } from '@cluster/trust'
 import type { HostProbe } from '../doctor/host-probe.ts'
 import { parseFleetConf } from '../fleet-conf.ts'
 

@@ -5,12 +5,12 @@
 import { existsSync } from 'node:fs'
 import {
   isResolvedStub,
+  nameServerAddress,
   parseNameServers,
   resolvConfPath,
   upstreamConfPath,
   upstreamsCacheMs,
-} from '@cluster/dns/internal/host'
-import { nameServerAddress } from '@cluster/dns/internal/zone'
+} from '@cluster/dns'
 import {
   checkNameServerStatus,
   checkResolver,

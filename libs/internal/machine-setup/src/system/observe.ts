@@ -2,26 +2,28 @@
 import { createReadStream, existsSync, readdirSync } from 'node:fs'
 import { access, constants, readFile, stat } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import { findHostAddress, hasHostAddress } from '@cluster/daemon/system'
-import { isFleetApiError } from '@cluster/fleet-api'
-import { defaultConfigFile, defaultStoreEndpoint } from '@cluster/fleet-api/internal'
-import { fetchServerCertificates, readTlsFiles } from '@cluster/http'
-import { holdTcpPorts } from '@cluster/http/internal'
+import { findHostAddress, hasHostAddress } from '@cluster/daemon'
+import { defaultConfigFile, defaultStoreEndpoint, isFleetApiError } from '@cluster/fleet-api'
+import { fetchServerCertificates, holdTcpPorts, readTlsFiles } from '@cluster/http'
 import { connectEtcd2, createV2Api } from '@cluster/kv-client'
 import { dumpVersionMax } from '@cluster/kv-server/internal/restore'
 import { readCertificate, readCertificateRole } from '@cluster/pki'
-import { err, isClusterError, ok, type Result } from '@cluster/prelude'
-import { tryOrUndefined } from '@cluster/prelude/internal'
-import { systemRandom } from '@cluster/prelude/system'
-import { type BackupSource, checkJoinNetwork, decodeBackup, readJoinToken } from '@cluster/trust'
+import { err, isClusterError, ok, type Result, systemRandom, tryOrUndefined } from '@cluster/prelude'
 import {
+  addressInCertificate,
+  askJoinEndpoint,
+  type BackupSource,
+  caCreatedAtMs,
+  checkJoinNetwork,
+  decodeBackup,
   isTokenForOtherCluster,
+  openMemberHistoryFiles,
   readCaFingerprints,
+  readJoinToken,
   readLocalKeyring,
   resolveTrustDirectoryPaths,
-} from '@cluster/trust/files'
-import { addressInCertificate, askJoinEndpoint, caCreatedAtMs, openMemberHistoryFiles } from '@cluster/trust/internal'
-import { siblingUrl } from '@cluster/trust/internal/ports'
+  siblingUrl,
+} from '@cluster/trust'
 import { match } from 'ts-pattern'
 import type { Answers, Facts, Machine, Question, RequestOf, SetupRequest } from '../facts.ts'
 import { parseSettings } from '../fleet-conf.ts'

@@ -1,6 +1,6 @@
 /** Keeps a unit on the machines whose processor can run its shipped images and programs. */
 
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import { type Machine, unitFromText } from '@cluster/scheduler'
 import { architectureKey } from '@cluster/scheduler/internal'
 import { renderOptions } from '@cluster/unit-file'

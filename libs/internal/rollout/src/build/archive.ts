@@ -2,7 +2,7 @@
  * Archives: many small files as a few large ones, for an application whose files do not fit into the store. An archive
  * is one line of JSON, which lists its files, and then their bytes in that order.
  */
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import type { FileEntry } from '../revision.ts'
 import { sha256Hex } from './encoding.ts'
 

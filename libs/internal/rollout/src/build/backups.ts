@@ -1,5 +1,5 @@
 /** Adds an ordinary timer and a oneshot for each set of companions with `Backup=`. See docs/backups.md. */
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import {
   findDataPlaces,

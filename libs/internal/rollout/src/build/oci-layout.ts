@@ -1,6 +1,5 @@
 /** Reads an image from a directory. Rules: the OCI image specification 1.1, "Image Layout". */
-import { err, ok, type Result } from '@cluster/prelude'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { err, ok, type Result, tryOrUndefined } from '@cluster/prelude'
 import * as v from 'valibot'
 import type { SourceEntry, SourceTree } from './source-tree.ts'
 

@@ -1,10 +1,9 @@
 /** Finds the units of an application that mean the same data when they name the same volume, state directory or path. */
-import { groupBy, isPathWithin } from '@cluster/prelude/internal'
-import { areKeptApart, dataOverlaps } from '@cluster/scheduler/internal'
-import type { ClusterUnits } from '@cluster/unit-file/internal'
-import { createdResourceName, findDataKeys, findStickyUnits, readRequirements } from '@cluster/unit-file/internal'
-import { groupOf } from '../steps.ts'
 import { type Draft, isInstantiated } from './draft.ts'
+import { groupOf } from '../steps.ts'
+import { createdResourceName, findDataKeys, findStickyUnits, readRequirements, type ClusterUnits } from '@cluster/unit-file/internal'
+import { areKeptApart, dataOverlaps } from '@cluster/scheduler/internal'
+import { groupBy, isPathWithin } from '@cluster/prelude'
 
 /** Whether `MachineOf=` leads from both units, as the cluster has them, to a common one. */
 export function areStoredCompanions(one: string, other: string, cluster: ClusterUnits): boolean {

@@ -1,8 +1,7 @@
 /** The directory that a revision is built from. Only the files that units need are read. */
 
-import { ok, type Result } from '@cluster/prelude'
-import { listDirectories } from '@cluster/prelude/internal'
 import { isSkippedName } from '@cluster/unit-file/internal'
+import { listDirectories, ok, type Result } from '@cluster/prelude'
 
 /** Why a file cannot be used, and what to do. */
 export type FileRefusal = { readonly why: string; readonly remedy: string }

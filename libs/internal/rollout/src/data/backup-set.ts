@@ -1,5 +1,5 @@
 /** The data that one snapshot covers: that of a unit with `Backup=` and of all its companions. See docs/backups.md. */
-import { isPathWithin } from '@cluster/prelude/internal'
+import { isPathWithin } from '@cluster/prelude'
 import { dataOverlaps } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file'
 import {

@@ -1,5 +1,5 @@
 /** Decides which of the wanted steps the budgets allow. A step counts in every group that it interrupts. */
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 import { fitsBudget } from '../budget.ts'
 import type { Blocker, StepWait } from '../facts/wait.ts'
 import { groupOf, type Step } from '../steps.ts'

@@ -1,5 +1,5 @@
 /** A revision with its texts parsed and its groups ordered. It is computed once for each revision. */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { triggeredUnitName } from '@cluster/unit-file'
 import { readRequirements } from '@cluster/unit-file/internal'
 import type { Application } from '../application.ts'

@@ -5,7 +5,7 @@
  *                                               rolling, paused, rolling-back → halted
  */
 
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import {
   type Application,
   automaticRollbackTarget,

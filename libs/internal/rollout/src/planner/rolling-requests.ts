@@ -2,7 +2,7 @@
  * Requests to restart units, or to give them a new text. The instances of a group take their steps one at a time, and the
  * first that fails halts the others. A request is stored until its instances have passed, so any leader can go on.
  */
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy } from '@cluster/prelude'
 import type { UpdateFailure } from '../application.ts'
 import type { StepWait } from '../facts/wait.ts'
 import type { Step, StepRequest } from '../steps.ts'

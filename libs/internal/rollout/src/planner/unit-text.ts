@@ -1,5 +1,5 @@
 /** What the planner reads from unit files. Each result is cached, because all instances of a group share one text. */
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import {
   type FleetRequirements,
   type FleetSettings,

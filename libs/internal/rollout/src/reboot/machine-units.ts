@@ -1,5 +1,5 @@
 /** What a reboot means for the units of a machine: whether their budgets allow it, whether they have left, and are back. */
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 import { unavailableLimit } from '../budget.ts'
 import { briefFailure } from '../facts/failure.ts'
 import type { Blocker, Wait } from '../facts/wait.ts'

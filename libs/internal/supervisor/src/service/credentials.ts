@@ -2,7 +2,7 @@
 import { chownSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { ensureVolatileDirectory, writeFileAtomicSync } from '@cluster/fs'
-import type { ServiceDefinition } from '@cluster/unit-manager/internal'
+import type { ServiceDefinition } from '@cluster/unit-manager'
 
 /**
  * Copies a service's credentials into its directory, where only its user can read them.

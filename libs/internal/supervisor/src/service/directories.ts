@@ -2,9 +2,9 @@
 import { closeSync, constants, existsSync, fchmodSync, fchownSync, mkdirSync, openSync, rmSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
-import { tryOrUndefined } from '@cluster/prelude/internal'
+import { tryOrUndefined } from '@cluster/prelude'
 import type { Environment } from '@cluster/unit-file/internal'
-import type { ServiceDefinition } from '@cluster/unit-manager/internal'
+import type { ServiceDefinition } from '@cluster/unit-manager'
 
 /** `$STATE_DIRECTORY` and the like, for the directories that the service has. */
 export const directoryVariables = ({ directories }: ServiceDefinition): Environment =>

@@ -1,7 +1,7 @@
 /** Runs the command of `HealthCheck=exec` once, with the user and the environment of its service. */
 
-import { tryOrUndefined } from '@cluster/prelude/internal'
-import { describeExecProbe, describeExecTimeout } from '@cluster/unit-manager/internal'
+import { tryOrUndefined } from '@cluster/prelude'
+import { describeExecProbe, describeExecTimeout } from '@cluster/unit-manager'
 import { newInvocationId } from '../unit-controller.ts'
 import { openUnitOutputPipe } from '../unit-output.ts'
 import { listProcesses, selectUnitProcesses } from './process-table.ts'

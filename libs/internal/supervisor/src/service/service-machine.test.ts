@@ -4,7 +4,7 @@ import {
   restartPolicies,
   type ServiceLifecycleSettings,
   shouldRestart,
-} from '@cluster/unit-manager/internal'
+} from '@cluster/unit-manager'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type ServiceEffect, type ServiceEvent, stepService } from './service-machine.ts'

@@ -9,7 +9,7 @@ import {
   isCleanMainExit,
   type ServiceLifecycleSettings,
   shouldRestart,
-} from '@cluster/unit-manager/internal'
+} from '@cluster/unit-manager'
 import {
   type ExecCommandRef,
   initialServiceState,

@@ -3,11 +3,9 @@
  * and feeds the results back to it as events.
  */
 
-import { backoffMs } from '@cluster/prelude'
-import { tryOrUndefined } from '@cluster/prelude/internal'
-import { timerMsMax } from '@cluster/prelude/system'
+import { backoffMs, timerMsMax, tryOrUndefined } from '@cluster/prelude'
 import type { Environment } from '@cluster/unit-file/internal'
-import { isDrainCommand, type ServiceDefinition } from '@cluster/unit-manager/internal'
+import { isDrainCommand, type ServiceDefinition } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
 import type { UnitLog } from '../unit-log.ts'
 import { isAlive, listProcesses, type ProcessIdentity, readProcess, selectUnitProcesses } from './process-table.ts'

@@ -1,5 +1,5 @@
 /** The state of one service, as plain data with the schema by which a new supervisor reads it from disk. */
-import { execKeys } from '@cluster/unit-manager/internal'
+import { execKeys } from '@cluster/unit-manager'
 import * as v from 'valibot'
 
 /** systemd's SubStates of a service, each with its ActiveState. */

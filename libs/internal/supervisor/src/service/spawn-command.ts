@@ -7,8 +7,7 @@ import { spawn } from 'node:child_process'
 import { closeSync, constants, openSync, readFileSync } from 'node:fs'
 import { constants as osConstants, userInfo } from 'node:os'
 import { basename, delimiter, join } from 'node:path'
-import { describeError } from '@cluster/prelude'
-import { messageOf } from '@cluster/prelude/internal'
+import { describeError, messageOf } from '@cluster/prelude'
 import type { ExecCommand } from '@cluster/unit-file'
 import {
   type Environment,
@@ -17,7 +16,7 @@ import {
   parseEnvAssignments,
   parseEnvironmentFile,
 } from '@cluster/unit-file/internal'
-import { type OutputTarget, type ServiceDefinition, spawnExitCodes } from '@cluster/unit-manager/internal'
+import { type OutputTarget, type ServiceDefinition, spawnExitCodes } from '@cluster/unit-manager'
 import { isExecutable } from '../best-effort.ts'
 import { type Account, findAccount } from './accounts.ts'
 import { writeCredentials } from './credentials.ts'

@@ -1,6 +1,6 @@
 /** One run of a backup's service. */
 import { rmSync } from 'node:fs'
-import { type BackupOrders, type BackupResult, listedSnapshotsMax, type Snapshot } from '@cluster/rollout/internal'
+import { type BackupOrders, type BackupResult, listedSnapshotsMax, type Snapshot } from '@cluster/rollout'
 import { DataFailureError, failureOf } from './failure.ts'
 import { jobFiles, readJson, writeJson } from './job-files.ts'
 import { waitUntilResumed, waitUntilStoppable, whilePaused } from './pause.ts'

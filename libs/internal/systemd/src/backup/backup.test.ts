@@ -11,7 +11,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import type { BackupSet } from '@cluster/rollout/internal'
+import type { BackupSet } from '@cluster/rollout'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createDataJobs } from './data-jobs.ts'
 import { parseResticEnvironment } from './environment-file.ts'

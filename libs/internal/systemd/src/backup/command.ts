@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Stream } from 'node:stream'
-import { errnoOf } from '@cluster/prelude/internal'
+import { errnoOf } from '@cluster/prelude'
 
 export const systemPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bin:/snap/bin'
 

@@ -1,6 +1,6 @@
 /** The failures of `fleet-data`, and what restic's messages mean. restic 0.14 has no exit codes for them. Pure. */
 import { describeError } from '@cluster/prelude'
-import type { BackupSet, DataFailure } from '@cluster/rollout/internal'
+import type { BackupSet, DataFailure } from '@cluster/rollout'
 
 /** Carries a `DataFailure` to the end of the program, which writes it as its result. */
 export class DataFailureError extends Error {

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
-import { errnoOf } from '@cluster/prelude/internal'
+import { errnoOf } from '@cluster/prelude'
 
 const volatileDirectory = '/run/fleet/data'
 

@@ -5,7 +5,7 @@
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import type { BackupSet } from '@cluster/rollout/internal'
+import type { BackupSet } from '@cluster/rollout'
 import { runOrThrow } from './command.ts'
 import { DataFailureError } from './failure.ts'
 import { shortNameOf } from './job-files.ts'

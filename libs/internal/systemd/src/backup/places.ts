@@ -1,10 +1,10 @@
 /** Finds the places of a backup set on this machine. */
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import { isPathWithin } from '@cluster/prelude/internal'
-import type { BackedUpPlace } from '@cluster/rollout/internal'
+import { isPathWithin } from '@cluster/prelude'
+import type { BackedUpPlace } from '@cluster/rollout'
 import { canHoldData, type DataPlace, dataName } from '@cluster/unit-file/internal'
-import { trustedClient } from '@cluster/unit-manager/internal'
+import { trustedClient } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import { runCommand, runOrThrow } from './command.ts'
 import { DataFailureError } from './failure.ts'

@@ -1,8 +1,8 @@
 /** The passes of a backup or a move: which places they cover, and how each becomes a snapshot. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { isPathWithin } from '@cluster/prelude/internal'
-import type { Snapshot } from '@cluster/rollout/internal'
+import { isPathWithin } from '@cluster/prelude'
+import type { Snapshot } from '@cluster/rollout'
 import * as v from 'valibot'
 import { flushFileSystems, runOrThrow } from './command.ts'
 import { DataFailureError } from './failure.ts'

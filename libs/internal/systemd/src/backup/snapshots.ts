@@ -1,5 +1,5 @@
 /** How the snapshots of a backup set are named, found and expired. Pure. See docs/backups.md. */
-import type { BackupSet, Snapshot } from '@cluster/rollout/internal'
+import type { BackupSet, Snapshot } from '@cluster/rollout'
 import type { DataPlace } from '@cluster/unit-file/internal'
 import * as v from 'valibot'
 

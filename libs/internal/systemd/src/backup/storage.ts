@@ -1,5 +1,5 @@
 /** On what kind of storage a path or a volume lies. Pure. */
-import { isPathWithin } from '@cluster/prelude/internal'
+import { isPathWithin } from '@cluster/prelude'
 import * as v from 'valibot'
 
 export type Mount = { readonly path: string; readonly type: string }

@@ -1,5 +1,5 @@
 /** One task of a move or a restore. */
-import type { DataTask, DataTaskResult } from '@cluster/rollout/internal'
+import type { DataTask, DataTaskResult } from '@cluster/rollout'
 import * as v from 'valibot'
 import { DataFailureError } from './failure.ts'
 import { jobFiles, readJson, writeJson } from './job-files.ts'

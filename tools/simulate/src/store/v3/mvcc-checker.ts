@@ -4,7 +4,7 @@
  */
 import { type KeyValue, keyValue, type RequestOp, type ResponseOp } from '@cluster/etcd-api'
 import type { Replica } from '@cluster/kv-server/internal/one-thread'
-import { type MvccStore, prefixRange, type WatchEvent } from '@cluster/kv-store/v3'
+import { type MvccStore, prefixRange, type WatchEvent } from '@cluster/kv-store'
 import { violated } from '@cluster/testing/internal/sim'
 import { type GrantedLease, markerKeyOf } from './granted-lease.ts'
 import { answerOf, deletionOf, execute, type Keys, latin1, successorOf, textOf, writeOf } from './model.ts'

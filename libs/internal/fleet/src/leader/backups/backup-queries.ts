@@ -1,5 +1,5 @@
 /** The questions about backup sets that the leader and the API both ask. Pure. */
-import { type BackupSet, readBackupSet, type Transfer } from '@cluster/rollout/internal'
+import { type BackupSet, readBackupSet, type Transfer } from '@cluster/rollout'
 import type { Unit } from '@cluster/scheduler'
 import { ownHomeOf } from '@cluster/scheduler/internal'
 import { dataName } from '@cluster/unit-file/internal'

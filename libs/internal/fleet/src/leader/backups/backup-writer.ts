@@ -1,16 +1,15 @@
 /** The leader keeps a record for each backup set, and carries out moves with data and restores. */
 
-import { isUnitReady, isUnitRunning } from '@cluster/fleet-api/browser'
-import { isExecuting } from '@cluster/fleet-api/internal'
-import { groupOf } from '@cluster/rollout'
+import { isExecuting, isUnitReady, isUnitRunning } from '@cluster/fleet-api'
 import {
   type BackupObservation,
   type BackupRecord,
+  groupOf,
   isTransferring,
   knowsRepository,
   planBackupRecord,
   transferDeadlineMs,
-} from '@cluster/rollout/internal'
+} from '@cluster/rollout'
 import type { Policy } from '@cluster/scheduler'
 import { readFleetSettings } from '@cluster/unit-file'
 import { isBackupJob } from '../../registry/backup-records.ts'

@@ -1,4 +1,4 @@
-import { describeEvent } from '@cluster/fleet-api/internal'
+import { describeEvent } from '@cluster/fleet-api'
 import type { Application, ApplicationState, RevisionRecord } from '@cluster/rollout'
 import { expect, it } from 'vitest'
 import { deriveApplicationEvents } from './application-events.ts'

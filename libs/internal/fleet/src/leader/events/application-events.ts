@@ -1,7 +1,7 @@
 /** Derives events from two values of an application's key. Pure. */
 
 import type { Application } from '@cluster/rollout'
-import { mainLogLine } from '@cluster/unit-manager/internal'
+import { mainLogLine } from '@cluster/unit-manager'
 import type { DerivedEvent } from './observation.ts'
 
 /** The new revisions, the new state with the failure that has caused it, and the end of an application. */

@@ -3,7 +3,7 @@
  * deletes old logs. It only queues events, so a slow store delays neither this loop nor the engine.
  */
 
-import { createTrigger, groupBy } from '@cluster/prelude/internal'
+import { createTrigger, groupBy } from '@cluster/prelude'
 import type { EngineTask, Planner } from '@cluster/scheduler'
 import { createPlannerYielding } from '@cluster/scheduler/internal'
 import { eventWritePauseMs } from '../../event-log/event-writer.ts'

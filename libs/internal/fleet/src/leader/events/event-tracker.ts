@@ -4,7 +4,7 @@
  */
 
 import type { EventFact } from '@cluster/fleet-api'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import type { Application } from '@cluster/rollout'
 import { type ClusterView, rebootSlotOf } from '../../registry/cluster-view.ts'
 import { clusterSubject, type EventSubject, type StoredEvent } from '../../registry/event-codec.ts'

@@ -1,6 +1,6 @@
 /** Decides which logs the leader deletes. The keys have no TTL, because many leases would load the store. Pure. */
 
-import { lastTimeOf } from '@cluster/fleet-api/internal'
+import { lastTimeOf } from '@cluster/fleet-api'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { type EventSubject, eventLimits } from '../../registry/event-codec.ts'
 import type { StoredEventLog } from '../../registry/event-store.ts'

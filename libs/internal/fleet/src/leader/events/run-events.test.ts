@@ -1,5 +1,5 @@
 import type { AgentUnitReport } from '@cluster/fleet-api'
-import { describeEvent } from '@cluster/fleet-api/internal'
+import { describeEvent } from '@cluster/fleet-api'
 import { expect, it } from 'vitest'
 import { deriveRunEvents, type RunMemory } from './run-events.ts'
 

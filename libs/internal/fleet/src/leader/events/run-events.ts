@@ -1,8 +1,7 @@
 /** Derives events from the states that one machine publishes for one unit. Pure. */
 
-import { isUnitRunning, type UnitFailureReason, unitStatusOf } from '@cluster/fleet-api/browser'
-import { hasEnded } from '@cluster/unit-manager'
-import { mainLogLine } from '@cluster/unit-manager/internal'
+import { isUnitRunning, type UnitFailureReason, unitStatusOf } from '@cluster/fleet-api'
+import { hasEnded, mainLogLine } from '@cluster/unit-manager'
 import type { UnitState } from '../../registry/codec.ts'
 import type { DerivedEvent } from './observation.ts'
 

@@ -1,6 +1,5 @@
 /** Derives the events of steps: their begin, a long wait for one, and a move of a rebalance that got none. Pure. */
-import { type GroupSteps, groupOf, type Step, type StepWait } from '@cluster/rollout'
-import { factKey, rebalanceCause } from '@cluster/rollout/internal'
+import { factKey, type GroupSteps, groupOf, rebalanceCause, type Step, type StepWait } from '@cluster/rollout'
 import { setOrDelete } from '../../registry/snapshot-map.ts'
 import { allKeys, type Moment, type Observation } from './observation.ts'
 

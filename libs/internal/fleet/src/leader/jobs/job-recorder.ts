@@ -1,5 +1,5 @@
 /** The leader's loop that stores the runs of oneshots, and logs those that were cut off. */
-import { factKey } from '@cluster/rollout/internal'
+import { factKey } from '@cluster/rollout'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'

@@ -2,17 +2,20 @@
  * Presents the registry to `planName`, and tracks which names have to be planned again. It lasts for at most one
  * leadership. Pure; time is an argument.
  */
-import { unitStatusOf } from '@cluster/fleet-api/browser'
-import { getOrCreate, groupBy, SetMultimap } from '@cluster/prelude/internal'
+import { unitStatusOf } from '@cluster/fleet-api'
+import { getOrCreate, groupBy, SetMultimap } from '@cluster/prelude'
 import {
+  declaredPorts,
+  hasName,
+  hostLabel,
   type InstanceReport,
   type NamedUnit,
   type NameInstance,
   type NameMachine,
   type NameRecord,
+  nameOfUnit,
   planName,
 } from '@cluster/rollout'
-import { declaredPorts, hasName, hostLabel, nameOfUnit } from '@cluster/rollout/internal'
 import { hasRequiredLabels, matchesMetadata, replacedMachineId } from '@cluster/scheduler/internal'
 import type { UnitPort } from '@cluster/unit-file'
 import { readAtMostOne } from '@cluster/unit-file/internal'

@@ -1,6 +1,6 @@
 /** The leader's loop for names. It keeps only indexes and timers: the instances so far are in the store. */
 import type { NameRecord } from '@cluster/rollout'
-import { mayGatherAdditions, onlyAdds, splitName } from '@cluster/rollout/internal'
+import { mayGatherAdditions, onlyAdds, splitName } from '@cluster/rollout'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { RegistryChange } from '../../observed-cluster.ts'
 import { createPacer } from '../../pacer.ts'

@@ -6,10 +6,8 @@
  * @see docs/decisions/021-machines-that-see-their-slice.md
  */
 
-import { isClusterError } from '@cluster/prelude'
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout'
-import { isPausedOn, isTransferring, knowsRepository } from '@cluster/rollout/internal'
+import { getOrCreate, groupBy, isClusterError } from '@cluster/prelude'
+import { groupOf, isPausedOn, isTransferring, knowsRepository } from '@cluster/rollout'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { ObservedCluster, RegistryChange } from '../../observed-cluster.ts'
 import { clusterVersionOf } from '../../registry/cluster-version.ts'

@@ -3,7 +3,7 @@
  * where every API server and the next leader read it.
  */
 
-import { factKey } from '@cluster/rollout/internal'
+import { factKey } from '@cluster/rollout'
 import { renderBrakeReason } from '@cluster/scheduler/internal'
 import { brakeReleaseTtlSeconds } from '../../registry/api-writes.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'

@@ -4,7 +4,7 @@
  *
  * @see docs/decisions/042-homes-belong-to-data.md
  */
-import { isPathWithin } from '@cluster/prelude/internal'
+import { isPathWithin } from '@cluster/prelude'
 import type { DataCopy, EngineTask, Unit } from '@cluster/scheduler'
 import { belongsToPeer, findInheritedData, indexDataCopies, ownHomeOf } from '@cluster/scheduler/internal'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'

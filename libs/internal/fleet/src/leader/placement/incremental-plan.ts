@@ -4,7 +4,7 @@
  * writers. Pure.
  */
 
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import {
   type ClusterChange,
   type ClusterState,

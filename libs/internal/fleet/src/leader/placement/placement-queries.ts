@@ -3,7 +3,7 @@
  * follows. The first question about a view plans the whole cluster; further ones take O(n) cheap steps. Pure.
  */
 
-import { getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { type ClusterChange, machineLossChanges, type Planner, type Policy, type Unit } from '@cluster/scheduler'
 import { createPlannerYielding, deriveConstraints, runSync } from '@cluster/scheduler/internal'
 import { isFailureBeforeProgram } from '@cluster/unit-file/internal'

@@ -1,6 +1,6 @@
 /** The leader's part of coordinated reboots. It runs in the rollout controller's loop, so steps and reboots share one view of each budget. */
 import type { FleetStoreMember } from '@cluster/fleet-api'
-import { SetMultimap } from '@cluster/prelude/internal'
+import { SetMultimap } from '@cluster/prelude'
 import { planReboots, type RebootObservation, type RebootWrite, type Round } from '@cluster/rollout'
 import { listProbedMembers } from '../../disk-probe.ts'
 import { activeRescheduleBrake, type ClusterView } from '../../registry/cluster-view.ts'

@@ -1,7 +1,7 @@
 /** Tells which machine each member of the store runs on. Pure. */
 
-import { canAcknowledge, type FleetStoreMember } from '@cluster/fleet-api/browser'
-import { urlHostname } from '@cluster/http/internal/portable'
+import { canAcknowledge, type FleetStoreMember } from '@cluster/fleet-api'
+import { urlHostname } from '@cluster/http'
 import type { ObservedStoreMember } from '@cluster/rollout'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 

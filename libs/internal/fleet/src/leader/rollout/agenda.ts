@@ -2,7 +2,7 @@
  * Tracks which applications and groups the leader has to plan: those for which something has changed that their last plan
  * has read, and those whose time has come. An idle cluster has none. Pure.
  */
-import { SetMultimap } from '@cluster/prelude/internal'
+import { SetMultimap } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import type { RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'

@@ -2,10 +2,10 @@
  * Adds the failed run and its last log lines to the failure of an update. An agent publishes them only for a process that
  * has ended, and a spare that never gets ready is gone by the time an operator looks.
  */
-import { invocationPattern } from '@cluster/fleet-api/internal'
-import { yieldToEventLoop } from '@cluster/prelude/system'
+import { invocationPattern } from '@cluster/fleet-api'
+import { yieldToEventLoop } from '@cluster/prelude'
 import type { UpdateFailure, Write } from '@cluster/rollout'
-import { isQuotable, lastLogLines, selectPublishedLines, toPublishedLine } from '@cluster/unit-manager/internal'
+import { isQuotable, lastLogLines, selectPublishedLines, toPublishedLine } from '@cluster/unit-manager'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { sanitizeLine } from '../../registry/stored-value.ts'
 import { readRecentLines } from '../../streams/recent-lines.ts'

@@ -1,8 +1,7 @@
 /** Indexes of the registry by group and by application. They are updated for changed units only. Pure. */
 
-import { getOrCreate, SetMultimap } from '@cluster/prelude/internal'
-import { groupOf } from '@cluster/rollout'
-import { unitsThatRestart } from '@cluster/rollout/internal'
+import { getOrCreate, SetMultimap } from '@cluster/prelude'
+import { groupOf, unitsThatRestart } from '@cluster/rollout'
 import { isReplacing } from '@cluster/scheduler/internal'
 import { triggeredUnitName } from '@cluster/unit-file'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'

@@ -2,9 +2,8 @@
  * Presents a view of the registry to `@cluster/rollout`. Every lookup notes the topic that it depends on, so that a plan
  * is made again only when something that it has read changes. Pure.
  */
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import { groupOf, type Observation, type ObservedMachine, type StoredUnit } from '@cluster/rollout'
-import { isTransferring } from '@cluster/rollout/internal'
+import { getOrCreate, groupBy } from '@cluster/prelude'
+import { groupOf, isTransferring, type Observation, type ObservedMachine, type StoredUnit } from '@cluster/rollout'
 import { computeTargetUnits, type Policy, unitFromText } from '@cluster/scheduler'
 import { matchesMetadata } from '@cluster/scheduler/internal'
 import { matchGlob } from '@cluster/unit-file/internal'

@@ -1,6 +1,6 @@
 /** Reads the revisions that the applications need, in the background, so that one slow read holds up no other plan. */
 import type { Revision } from '@cluster/rollout'
-import { activeRecords } from '@cluster/rollout/internal'
+import { activeRecords } from '@cluster/rollout'
 import { decodeRevision } from '../../registry/application-codecs.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import type { LeaderContext } from '../context.ts'

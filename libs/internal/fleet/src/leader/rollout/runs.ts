@@ -1,6 +1,5 @@
 /** Converts a published unit state into the planner's `Run`. Pure. */
-import { type UnitFailureReason, type UnitStatus, unitStatusOf } from '@cluster/fleet-api/browser'
-import { isExecuting } from '@cluster/fleet-api/internal'
+import { isExecuting, type UnitFailureReason, type UnitStatus, unitStatusOf } from '@cluster/fleet-api'
 import type { Problem, Run } from '@cluster/rollout'
 import { hasEnded } from '@cluster/unit-manager'
 import type { ClusterView } from '../../registry/cluster-view.ts'

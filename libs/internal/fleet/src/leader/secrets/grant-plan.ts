@@ -2,8 +2,8 @@
  * Which machine gets which secrets. Only what an agent cannot write counts: placements, owners, texts and the metadata
  * that was set through the API. States and heartbeats play no part. Pure.
  */
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import { backupSecretName, isTransferring, secretSetOf } from '@cluster/rollout/internal'
+import { getOrCreate, groupBy } from '@cluster/prelude'
+import { backupSecretName, isTransferring, secretSetOf } from '@cluster/rollout'
 import { computeTargetUnits, type Policy } from '@cluster/scheduler'
 import { missingApiMetadata } from '@cluster/scheduler/internal'
 import { readFleetSettings, type SecretReference, type UnitOption } from '@cluster/unit-file'

@@ -1,6 +1,5 @@
 /** The leader's loop that encrypts the secrets of each unit to its machine, and deletes the grant when the unit has left. */
-import { err, isClusterError, ok, type Result } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { err, getOrCreate, isClusterError, ok, type Result } from '@cluster/prelude'
 import { missingApiMetadata } from '@cluster/scheduler/internal'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { RegistryChange } from '../../observed-cluster.ts'

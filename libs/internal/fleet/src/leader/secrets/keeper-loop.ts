@@ -3,7 +3,7 @@
  * leader deletes values that are no longer in use and encrypts the others to the newest key. Without `secret init`, they
  * neither read nor write.
  */
-import { createTrigger } from '@cluster/prelude/internal'
+import { createTrigger } from '@cluster/prelude'
 import type { RegistryChange } from '../../observed-cluster.ts'
 import { runReconcileLoop } from '../../reconcile-loop.ts'
 import { engineVersion } from '../../registry/cluster-version.ts'

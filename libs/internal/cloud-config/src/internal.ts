@@ -1,5 +1,0 @@
-/**
- * For the other packages of this repository. These names may change in any release.
- * @packageDocumentation
- */
-export { addressEnvVariable, addressPlaceholders } from './addresses.ts'

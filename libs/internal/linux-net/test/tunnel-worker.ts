@@ -1,0 +1,3 @@
+import { runUdpTunnelWorker } from '../src/udp-tunnel/worker.ts'
+
+runUdpTunnelWorker()

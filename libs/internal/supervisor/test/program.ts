@@ -1,0 +1,3 @@
+import { runSupervisorProgram } from '../src/program.ts'
+
+runSupervisorProgram()
