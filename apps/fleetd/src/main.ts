@@ -7,6 +7,7 @@ import { describeError, silentLogger, systemClock } from '@cluster/prelude'
 import { composeFleetd } from './compose.ts'
 import { checkConfig, configDeclaration, type FleetdConfig, ineffectiveOptionWarnings } from './config.ts'
 import { openActivatedSockets } from './listeners.ts'
+import { explainMissingRoot } from './without-root.ts'
 
 // Created first: from here on, a log that cannot be written does not end the process.
 const io = createProcessIo(process)
@@ -48,7 +49,9 @@ async function main(): Promise<void> {
     // With `drain_on_stop`, shutdown waits for the slowest unit to stop.
     shutdownTimeoutMs: config.drainOnStop ? 120_000 : 30_000,
     async main(context) {
-      const composed = composeFleetd(config, context, surroundings, log)
+      const composed = composeFleetd(config, context, surroundings, log).catch((error: unknown) => {
+        throw explainMissingRoot(error, process.argv[1] ?? 'fleetd', process.geteuid?.())
+      })
       // Registered before start-up finishes, because SIGHUP terminates a daemon that has no reload handler.
       context.onReload(async () => {
         const again = await readConfig(configDeclaration, input)

@@ -11,6 +11,8 @@ export type DaemonErrorCode =
   | 'daemon/config-file'
   /** The machine does not have the address with which it has joined its cluster. */
   | 'daemon/no-address'
+  /** The daemon runs without root, and may not use one of its default paths. */
+  | 'daemon/needs-root'
   /** The shutdown did not finish before its deadline. */
   | 'daemon/shutdown-timeout'
 
