@@ -222,7 +222,7 @@ export const fleetctlEnvironment = ({ machines }: LocalCluster, { socket }: Loca
 })
 
 /** The IDs of machines that a machine's fleetd lists. */
-export async function listedMachines(machine: LocalMachine): Promise<readonly string[]> {
+export async function listedMachines(machine: Pick<LocalMachine, 'socket'>): Promise<readonly string[]> {
   return namesIn(await fleetGet(machine, '/fleet/v1/machines'), 'machines', 'id')
 }
 
@@ -248,7 +248,7 @@ export function startedAtMs({ processFolder }: LocalMachine, unit: string): numb
   return times.at(-1)
 }
 
-async function fleetGet({ socket }: LocalMachine, path: string): Promise<unknown> {
+async function fleetGet({ socket }: Pick<LocalMachine, 'socket'>, path: string): Promise<unknown> {
   const { text } = await unixRequest(socket, { path })
   return JSON.parse(text)
 }
@@ -454,4 +454,6 @@ function writeForPeople(cluster: LocalCluster, programs: LocalPrograms): void {
   writeFileSync(join(folder, 'env'), `${lines.join('\n')}\nexport PATH=${quoted(join(folder, 'bin'))}:"$PATH"\n`)
 }
 
-const quoted = (word: string): string => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)
+/** A word as a shell reads it literally. */
+export const quoted = (word: string): string =>
+  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`

@@ -13,11 +13,19 @@ export type EnvMarker = readonly [name: string, value: string]
 /** The PIDs of the running processes that have the mark, except this process. */
 export function markedProcesses([name, value]: EnvMarker): readonly number[] {
   const wanted = `${name}=${value}`
-  return readdirSync('/proc')
+  return otherProcesses().filter((pid) => wordsOf(pid, 'environ').includes(wanted) || supervises(pid, value))
+}
+
+/** The command lines of the running processes whose real user is one of these. */
+export const commandLinesOf = (uids: readonly number[]): readonly (readonly string[])[] =>
+  otherProcesses()
+    .filter((pid) => uids.includes(Number(/^Uid:\t(\d+)/m.exec(wordsOf(pid, 'status').join(''))?.[1])))
+    .map((pid) => wordsOf(pid, 'cmdline'))
+
+const otherProcesses = (): readonly number[] =>
+  readdirSync('/proc')
     .filter((entry) => /^\d+$/.test(entry) && Number(entry) !== process.pid)
     .map(Number)
-    .filter((pid) => wordsOf(pid, 'environ').includes(wanted) || supervises(pid, value))
-}
 
 /** Whether the process is a unit supervisor for a folder below `folder`: `node …/fleetd-supervisor.cjs FOLDER`. */
 function supervises(pid: number, folder: string): boolean {
@@ -56,9 +64,9 @@ function kill(pid: number): void {
 }
 
 /** Reads a NUL-separated file in /proc. Finds nothing for an exited process, a zombie, or another user's process. */
-function wordsOf(pid: number, file: 'environ' | 'cmdline'): readonly string[] {
+function wordsOf(pid: number, file: 'environ' | 'cmdline' | 'status'): readonly string[] {
   try {
-    return readFileSync(`/proc/${pid}/${file}`, 'latin1').split('\0')
+    return readFileSync(`/proc/${pid}/${file}`, 'utf8').split('\0')
   } catch {
     return []
   }
