@@ -33,7 +33,8 @@ await runMain(async () => {
     )
   }
   await ensurePackages()
-  await build(['@cluster/fleetd', '@cluster/fleetctl', '@cluster/lab'])
+  // The program of the README imports the scheduler.
+  await build(['@cluster/fleetd', '@cluster/fleetctl', '@cluster/lab', '@cluster/scheduler'])
   return handOver('tools/lab/dist/local-demo.js', args)
 })
 

@@ -85,8 +85,22 @@ describe('the documents', () => {
     expect(opening).toContain('npm test')
   })
 
+  it('README.md names every public library and every program in its first 80 lines', () => {
+    const opening = read('README.md').split('\n').slice(0, 80).join('\n')
+    const wanted = packages.filter(({ group }) => group === 'libs' || group === 'apps').map(({ folder }) => folder)
+    expect(wanted.filter((folder) => !opening.includes(`](${folder})`))).toEqual([])
+  })
+
+  it.each(packages.filter(({ group, name }) => group === 'apps' && name !== 'console'))(
+    'the README of $folder says where the built program is',
+    ({ folder, name }) => {
+      const { bin } = JSON.parse(read(`${folder}/package.json`))
+      expect(read(`${folder}/README.md`)).toContain(`\`${folder}/${bin[name]}\``)
+    },
+  )
+
   it('the unit file of README.md is the one of docs/own-program.md, which a test deploys', () => {
-    const [, unit] = /^```ini\n(.*?)^```/ms.exec(read('README.md')) ?? []
+    const [, unit] = /^```ini .*?\n(.*?)^```/ms.exec(read('README.md')) ?? []
     expect(unit).toBe(readMarkedBlocks('own-program.md').get('file:hello/hello@.service') ?? 'none')
   })
 

@@ -33,16 +33,20 @@ const section = (className: string, ...content: readonly string[]): string =>
   blocks(`<div class="${className}">`, ...content, '</div>')
 
 export function frontPage({ url, read }: Repository): Page {
-  // A test of the library runs this example and compares its output.
-  const example = /^```ts\n(.*?)^```\n.*?^```\w*\n(.*?)^```/ms.exec(read('libs/scheduler/README.md'))
-  if (example === null) throw new Error('libs/scheduler/README.md has no example that is followed by its output')
-  const [, program = '', output = ''] = example
+  // A test runs every block of the README.
+  const readme = read('README.md')
+  const readBlock = (mark: string): string => {
+    const block = readme.split(` ${mark}\n`)[1]?.split(/^```/m)[0]
+    if (block === undefined) throw new Error(`README.md has no block with the mark ${mark}`)
+    return block
+  }
   const install = /^## Install\n(.*?)^```sh\n(.*?)^```/ms.exec(read('docs/libraries.md'))
   if (install === null) throw new Error('docs/libraries.md has no commands under the heading "Install"')
   const [, installText = '', installCommands = ''] = install
-  // A test on packaged machines deploys this unit.
-  const [, unitPath, unit] = /^```ini file:(\S+)\n(.*?)^```/ms.exec(read('docs/own-program.md')) ?? []
-  if (unit === undefined) throw new Error('docs/own-program.md has no unit file')
+  // The address in package.json is a placeholder until the repository is published.
+  const clone = url.includes('/OWNER/')
+    ? '# in a clone of the repository'
+    : `git clone ${url}.git cluster && cd cluster`
   const markdown = blocks(
     section(
       'hero',
@@ -58,7 +62,13 @@ export function frontPage({ url, read }: Repository): Page {
         '`[Service]` is ordinary systemd. `[X-Fleet]` tells the cluster to [ship your program](/own-program.md), run two instances on free ports, and check their health.',
         'Apply it again for a rolling update. Behind [a proxy](/traffic.md#guarantees), no request is lost.',
       ),
-      section('step-code', fence('ini', `# ${unitPath}\n${unit}`), fence('sh', 'fleetctl apply hello/')),
+      section(
+        'step-code',
+        fence('ini', `# hello/hello@.service\n${readBlock('file:hello/hello@.service')}`),
+        'The program, `hello/server`:',
+        fence('js', readBlock('file:hello/server')),
+        fence('sh', readBlock('readme:apply').replace(/ +#.*/, '')),
+      ),
     ),
     section(
       'screenshot',
@@ -69,14 +79,14 @@ export function frontPage({ url, read }: Repository): Page {
       'step',
       section(
         'step-text',
-        '## A cluster in two commands',
+        '## A cluster in one command',
         '`npm start` runs three machines on your computer, until you press Ctrl-C. It needs Linux and Node 20.19 or newer, and no root.',
         'It deploys a small shop, updates it under load, and rolls a bad version back. Then the cluster is yours: the [tutorial](/tutorial.md) goes on from there. The picture shows `npm start -- --exit`, which also kills a machine.',
         'For real machines there is [one Debian package](/getting-started.md).',
       ),
       section(
         'step-code',
-        fence('sh', `git clone ${url}.git cluster\ncd cluster && npm start`),
+        fence('sh', `${clone}\nnpm start`),
         '![A terminal: fleetctl updates an application under load, and rolls a bad version back](docs/demonstration.svg)',
       ),
     ),
@@ -93,9 +103,9 @@ export function frontPage({ url, read }: Repository): Page {
         installText.trim(),
         fence('sh', installCommands),
         'Save this as `place.mjs`:',
-        fence('js', program),
+        fence('js', readBlock('file:place.mjs')),
         '`node place.mjs` prints:',
-        fence('text', output),
+        fence('text', readBlock('readme:output')),
       ),
     ),
     section(

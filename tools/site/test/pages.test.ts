@@ -27,7 +27,14 @@ describe('the sidebar', () => {
 })
 
 it('the front page shows a unit file, and the command that deploys its directory', () =>
-  expect(frontPage(repository).markdown).toMatch(/^# (\w+\/)\S+\.service$.*^\[X-Fleet\]$.*^fleetctl apply \1$/ms))
+  expect(frontPage(repository).markdown).toMatch(/^# (\w+\/)\S+\.service$.*^\[X-Fleet\]$.*^fleetctl apply --yes \1$/ms))
+
+it.each([
+  ['https://github.com/OWNER/cluster', []],
+  ['https://example.com/ann/cluster', ['git clone https://example.com/ann/cluster.git']],
+])('the front page shows a clone command only for a real address: %s', (url, commands) =>
+  expect(frontPage({ ...repository, url }).markdown.match(/git clone \S+/g) ?? []).toEqual(commands),
+)
 
 describe('a link of a document', () => {
   const files = ['docs/a.md', 'docs/a.svg', 'docs/b.md', 'libs/kv/README.md', 'libs/kv/src/key.ts']
