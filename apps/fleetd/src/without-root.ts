@@ -1,6 +1,6 @@
 /** The remedy for a fleetd that was started without root and with its default paths. */
 import { DaemonError } from '@cluster/daemon'
-import { errnoOf } from '@cluster/prelude/internal'
+import { errnoOf } from '@cluster/prelude'
 
 /** The default paths of fleetd: its units, its socket and its state. */
 const defaultPath = /^\/(run|var\/lib)\/fleet(\.sock$|\/|$)/
