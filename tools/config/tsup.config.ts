@@ -32,19 +32,32 @@ const entries: Readonly<Record<string, string>> = Object.fromEntries(
 
 const isOurs = (specifier: string): boolean => /^(\.|\/|@cluster\/)/.test(specifier)
 
-const isInstalled = (specifier: string): boolean =>
-  isBuiltin(specifier) || installed.some((name) => specifier === name || specifier.startsWith(`${name}/`))
+/** The specifiers of other people's modules that the built code and types import. */
+const externals = new Set<string>()
 
-const notInstalled = (specifier: string): string =>
-  `${manifest.name} needs ${specifier}, which it cannot bundle: add its package to "dependencies"`
+/** @throws Error unless the library installs exactly the packages that it imports */
+function checkDependencies(): void {
+  const imported = [...externals]
+    .filter((one) => !isBuiltin(one))
+    .flatMap((one) => /^(?:@[^/]+\/)?[^/]+/.exec(one) ?? [])
+  const problems = [
+    ...imported.filter((name) => !installed.includes(name)).map((name) => `add ${name}, which its bundle imports`),
+    ...installed
+      .filter((name) => !imported.includes(name))
+      .map((name) => `remove ${name}, which its bundle does not import`),
+  ]
+  if (problems.length > 0) throw new Error(`"dependencies" of ${manifest.name}: ${[...new Set(problems)].join('; ')}`)
+}
 
-/** Keeps other people's packages out, and fails if the library needs one that it does not install. */
+/** Keeps other people's packages out of the bundle, and records those that it imports. */
 const bundleOnlyOurs: NonNullable<Options['esbuildPlugins']>[number] = {
   name: 'bundle-only-ours',
   setup({ onResolve, onEnd }) {
-    onResolve({ filter: /./ }, ({ kind, path }) =>
-      kind === 'entry-point' || isOurs(path) ? undefined : { path, external: true, sideEffects: false },
-    )
+    onResolve({ filter: /./ }, ({ kind, path, importer }) => {
+      if (kind === 'entry-point' || isOurs(path)) return undefined
+      // An import goes with the code that uses it, unless it is there for its effect alone.
+      return { path, external: true, sideEffects: readFileSync(importer, 'utf8').includes(`import '${path}'`) }
+    })
     onEnd((result) => {
       const outputs = result.metafile?.outputs ?? {}
       const roots = Object.keys(outputs).filter((file) => file.slice('dist/'.length, -'.js'.length) in entries)
@@ -55,8 +68,7 @@ const bundleOnlyOurs: NonNullable<Options['esbuildPlugins']>[number] = {
       const kept = new Set([...reachable].flatMap((file) => [resolve(file), resolve(`${file}.map`)]))
       result.outputFiles = result.outputFiles?.filter(({ path }) => kept.has(path))
       const imports = [...reachable].flatMap((file) => outputs[file]?.imports ?? [])
-      const missing = imports.filter(({ external, path }) => external && !isInstalled(path))
-      return { errors: [...new Set(missing.map(({ path }) => path))].map((path) => ({ text: notInstalled(path) })) }
+      for (const { external, path } of imports) if (external) externals.add(path)
     })
   },
 }
@@ -81,6 +93,7 @@ export default defineConfig({
   onSuccess: async () => {
     copyFileSync('../../LICENSE', 'dist/LICENSE')
     await bundleTypes()
+    checkDependencies()
   },
 })
 
@@ -136,6 +149,5 @@ async function bundleTypes(): Promise<void> {
   })
   rmSync(emitted, { recursive: true })
   const imports = output.flatMap((file) => (file.type === 'chunk' ? file.imports : []))
-  const missing = imports.find((specifier) => !specifier.endsWith('.d.ts') && !isInstalled(specifier))
-  if (missing !== undefined) throw new Error(notInstalled(missing))
+  for (const specifier of imports) if (!specifier.endsWith('.d.ts')) externals.add(specifier)
 }

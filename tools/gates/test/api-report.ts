@@ -15,7 +15,7 @@ export function createApiReporter(temporaryFolder: string): (library: Library) =
     types: ['node'],
     skipLibCheck: true,
   }
-  const configOf = (folder: string, types: string, bundledPackages: string[]): ExtractorConfig =>
+  const configOf = (folder: string, types: string): ExtractorConfig =>
     ExtractorConfig.prepare({
       configObjectFullPath: undefined,
       packageJsonFullPath: join(projectRoot, folder, 'package.json'),
@@ -23,7 +23,6 @@ export function createApiReporter(temporaryFolder: string): (library: Library) =
         projectFolder: join(projectRoot, folder),
         mainEntryPointFilePath: join(projectRoot, types),
         compiler: { overrideTsconfig: { compilerOptions, files } },
-        bundledPackages,
         newlineKind: 'lf',
         apiReport: {
           enabled: true,
@@ -38,18 +37,15 @@ export function createApiReporter(temporaryFolder: string): (library: Library) =
 
   let compilerState: CompilerState | undefined
 
-  /** The declarations of one entry. Those of `inlined` packages are spelled out instead of imported. */
-  function extract(folder: string, types: string, inlined: string[] = []): readonly string[] {
-    const config = configOf(folder, types, inlined)
+  /** The declarations of one entry. */
+  function extract(folder: string, types: string): readonly string[] {
+    const config = configOf(folder, types)
     compilerState ??= CompilerState.create(config)
     const messageCallback = (message: ExtractorMessage): void => {
       message.handled = true
     }
     Extractor.invoke(config, { compilerState, localBuild: true, messageCallback })
     const [, code = ''] = /```ts\n(.*)```/s.exec(readFileSync(join(temporaryFolder, 'entry.api.md'), 'utf8')) ?? []
-    // No other report has the types of an internal entry, so a change to one must show in this report.
-    const internal = code.match(/(?<=from ')@cluster\/[\w-]+(?=\/internal)/g) ?? []
-    if (internal.some((name) => !inlined.includes(name))) return extract(folder, types, [...inlined, ...internal])
     const withoutComments = code.replace(/^ *(\/\/[^\n]*|\/\*\*.*?\*\/)\n/gms, '')
     const normalized = withoutComments.replace(/^import type /gm, 'import ')
     return normalized.split(/\n\n+(?=\S)/).flatMap((declaration) => declaration.trim() || [])

@@ -5,6 +5,7 @@
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import type Ts from 'typescript'
+import { sourcesBySpecifier } from './libraries.ts'
 
 // An `import` would first scan the compiler's 9 MB for the names of its exports.
 const ts: typeof Ts = createRequire(import.meta.url)('typescript')
@@ -26,20 +27,21 @@ export function createDocstringCheck(read: ReadSource): (entry: string) => reado
     return file
   }
 
-  /** The top-level declaration of a name, through imports and re-exports within the package. */
+  /** The top-level declaration of a name, through imports and re-exports within the repository. */
   function findDeclaration(file: Ts.SourceFile, name: string): Ts.Node | undefined {
     for (const statement of file.statements) {
       const own = declarationsOf(statement).find((declaration) => nameOf(declaration) === name)
       if (own !== undefined) return own
       const { from, specifiers } = bindingsOf(statement)
       const specifier = specifiers.find((candidate) => candidate.name.text === name)
-      if (specifier === undefined || !from.startsWith('.')) continue
-      return findDeclaration(parse(join(dirname(file.fileName), from)), (specifier.propertyName ?? specifier.name).text)
+      const path = from.startsWith('.') ? join(dirname(file.fileName), from) : sourcesBySpecifier.get(from)
+      if (specifier === undefined || path === undefined) continue
+      return findDeclaration(parse(path), (specifier.propertyName ?? specifier.name).text)
     }
     return undefined
   }
 
-  /** Whether calling the function can reach a `throw` of this package outside a `try` with a `catch`. */
+  /** Whether calling the function can reach a `throw` of ours outside a `try` with a `catch`. */
   function canThrow(declaration: Ts.Node, seen = new Set<Ts.Node>()): boolean {
     if (seen.has(declaration)) return false
     seen.add(declaration)
@@ -77,10 +79,11 @@ export function createDocstringCheck(read: ReadSource): (entry: string) => reado
       )
       return exported.map(nameOf)
     })
-    // A name of another package has no declaration here, and is checked there.
     return names.flatMap((name) => {
       const declaration = findDeclaration(file, name)
-      return declaration === undefined ? [] : [...gapsOf(declaration, name)]
+      return declaration === undefined
+        ? [`${entry} ${name}: is not declared in this repository`]
+        : [...gapsOf(declaration, name)]
     })
   }
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import glob from 'fast-glob'
 import { expect, it } from 'vitest'
-import { publishedLibraries } from './libraries.ts'
+import { declarationsOfReport, libraries, publishedLibraries } from './libraries.ts'
 
 /** Exports that look like handles and are none, with the reason. */
 const exceptions: Readonly<Record<string, string>> = {
@@ -29,9 +29,7 @@ const closingMethod =
 
 /** The names of the exports that open something or have a closing method, and give no handle. */
 function findOwnWays(report: string): readonly string[] {
-  const declarations = [...report.matchAll(/^(export )?(\w+) (\w+)(.*?)(?=\n\n\S|\n```)/gms)].map(
-    ([, exported, kind, name = '', text = '']) => ({ isExported: exported !== undefined, kind, name, text }),
-  )
+  const declarations = declarationsOfReport(report)
   const handles = new Set(['Handle', 'SyncHandle'])
   const namesHandle = (text = ''): boolean => (text.match(/\w+/g) ?? []).some((word) => handles.has(word))
   // A type is a handle if its first line extends one. A set's iteration visits the names that are added meanwhile.
@@ -55,7 +53,7 @@ it('every public handle has the type Handle or SyncHandle', () => {
 })
 
 it('every Handle comes from createHandle, which makes close idempotent', () => {
-  const patterns = publishedLibraries.map(({ folder }) => `${folder}/src/**/!(*.test).ts`)
+  const patterns = libraries.map(({ folder }) => `${folder}/src/**/!(*.test).ts`)
   // A class cannot spread a handle, so it assigns its `close`.
   const byHand = (path: string): boolean => /\[Symbol\.asyncDispose\](?! = this\.close\b)/.test(read(path))
   expect(glob.sync(patterns, { cwd: projectRoot }).filter(byHand)).toEqual(['libs/internal/prelude/src/handle.ts'])

@@ -20,12 +20,28 @@ export const libraries: readonly Library[] = ['libs', 'libs/internal']
   .filter(({ manifest }) => existsSync(manifest))
   .map(({ folder, manifest }) => ({ ...JSON.parse(readFileSync(manifest, 'utf8')), folder }))
 
+/** The source file of each entry of each library, by its specifier. Paths are relative to the repository. */
+export const sourcesBySpecifier: ReadonlyMap<string, string> = new Map(
+  libraries.flatMap(({ folder, name, exports }) =>
+    Object.entries(exports).flatMap(([subpath, { '@cluster/source': source }]) =>
+      source ? [[name + subpath.slice(1), join(folder, source)] as const] : [],
+    ),
+  ),
+)
+
 export const publishedLibraries = libraries.filter((library) => !library.private)
 
-/** The entries that users may import: those that are built, except `/internal`. Paths are relative to the repository. */
+/** The entries that users may import: those that are built. Paths are relative to the repository. */
 export const publicEntries = ({ folder, name, exports }: Library) =>
   Object.entries(exports).flatMap(([subpath, { '@cluster/source': source, types }]) =>
-    source && types && !subpath.startsWith('./internal')
+    source && types
       ? [{ specifier: name + subpath.slice(1), source: join(folder, source), types: join(folder, types) }]
       : [],
+  )
+
+/** The declarations in the text of an API report. `text` is what follows the name. */
+export const declarationsOfReport = (report: string) =>
+  Array.from(
+    report.matchAll(/^(export )?(\w+) (\w+)(.*?)(?=\n\n\S|\n```)/gms),
+    ([, exported, kind, name = '', text = '']) => ({ isExported: exported !== undefined, kind, name, text }),
   )

@@ -59,16 +59,6 @@ const layerViolations = [
   ['service-constructs-no-adapter', 'libs/internal/fleet/src/planted.ts', "export * from '@cluster/kv-client'\n"],
   ['service-constructs-no-adapter', 'libs/internal/fleet/src/planted.ts', "export * from '@cluster/linux-net'\n"],
   [
-    'linux-net-state-has-no-io',
-    'libs/internal/linux-net/src/state/planted.ts',
-    "export { readFileSync } from 'node:fs'\n",
-  ],
-  [
-    'linux-net-state-stands-alone',
-    'libs/internal/linux-net/src/state/planted.ts',
-    "export { openIprouteAdapter } from '../open-kernel.ts'\n",
-  ],
-  [
     'fleet-registry-stands-alone',
     'libs/internal/fleet/src/registry/planted.ts',
     "export * from '../secrets/vault.ts'\n",

@@ -86,7 +86,7 @@ function setApart(modules: string): void {
     for (const dependency of Object.keys(manifest(homeOf(name)).dependencies ?? {})) {
       const link = join(folderOf(name), 'node_modules', dependency)
       mkdirSync(dirname(link), { recursive: true })
-      symlinkSync(names.includes(dependency) ? homeOf(dependency) : join(modules, dependency), link)
+      symlinkSync(join(modules, dependency), link)
     }
 }
 
@@ -199,12 +199,12 @@ it.each(packages.flatMap(({ bin = {} }) => Object.keys(bin)))('%s runs from its 
   expect(await run(join(work, 'everything/node_modules/.bin', program), ['--version'], work)).toContain(project.version)
 })
 
-it('the scheduler brings at most five packages, itself included', async () => {
+it('the scheduler brings at most two packages, itself included', async () => {
   const folder = await installIntoEmptyProject('scheduler', ['@cluster/scheduler'])
   const lock = JSON.parse(readFileSync(join(folder, 'package-lock.json'), 'utf8'))
   const brought = Object.keys(lock.packages).filter((path) => path !== '')
   expect(brought).toContain('node_modules/@cluster/scheduler')
-  expect(brought.length, brought.join()).toBeLessThanOrEqual(5)
+  expect(brought.length, brought.join()).toBeLessThanOrEqual(2)
 })
 
 it('placing plain data with the installed scheduler takes at most 80 KB in a minified bundle', () => {

@@ -1,13 +1,59 @@
-/** What the published libraries document, and what they install. */
+/** What the published libraries export, document and install (docs/decisions/029-public-api.md). */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { projectRoot } from '@cluster/testing/support/workspace-copy'
+import glob from 'fast-glob'
 import { describe, expect, it } from 'vitest'
 import { createDocstringCheck } from './docstrings.ts'
-import { libraries, publicEntries, publishedLibraries } from './libraries.ts'
+import { declarationsOfReport, libraries, publicEntries, publishedLibraries } from './libraries.ts'
 
 const read = (path: string): string => readFileSync(join(projectRoot, path), 'utf8')
 const findGaps = createDocstringCheck(read)
+
+it.each(libraries)('$name is private if and only if it is in libs/internal', (library) => {
+  expect(library.private === true).toBe(library.folder.startsWith('libs/internal/'))
+})
+
+it.each(libraries.filter((library) => library.private))('$name has one entry point', ({ exports }) => {
+  expect(exports).toEqual({ '.': { '@cluster/source': './src/index.ts' } })
+})
+
+describe.each(publishedLibraries)('$name', (library) => {
+  const specifiers = publicEntries(library).map(({ specifier }) => specifier)
+  const programs = [
+    ...Array.from(read(`${library.folder}/README.md`).matchAll(/^```(?:ts|js)\n(.*?)^```/gms), ([, code = '']) => code),
+    ...glob.sync('examples/**/*.{ts,mjs}', { cwd: projectRoot, ignore: ['**/node_modules/**'] }).map(read),
+  ]
+  const imports = programs.flatMap((code) =>
+    Array.from(code.matchAll(/\{([^{}]*)\} from '(@cluster\/[^']*)'/g), ([, list = '', from = '']) => ({ list, from })),
+  )
+
+  it('publishes no entry that is for our own programs', () => {
+    expect(specifiers.filter((specifier) => /\/(internal|support)\b/.test(specifier))).toEqual([])
+  })
+
+  it('has a README whose programs, like the examples, import only published entries', () => {
+    const published = publishedLibraries.flatMap(publicEntries).map(({ specifier }) => specifier)
+    expect(imports.map(({ from }) => from).filter((from) => !published.includes(from))).toEqual([])
+  })
+
+  it('exports what its README or an example imports, and the types that these names need', () => {
+    const declarations = declarationsOfReport(read(`${library.folder}/api-report.md`))
+    const needed = new Set(
+      imports.filter(({ from }) => specifiers.includes(from)).flatMap(({ list }) => list.match(/\w+/g) ?? []),
+    )
+    // A function needs its error class, also where only its docstring names it. The loop visits the names that it adds.
+    for (const { name, kind } of declarations) if (kind === 'class' && name.endsWith('Error')) needed.add(name)
+    for (const name of needed)
+      for (const { text } of declarations.filter((one) => one.name === name))
+        for (const word of text.match(/\b[A-Z]\w*/g) ?? []) needed.add(word)
+    const unused = declarations.filter(({ isExported, name }) => isExported && !needed.has(name))
+    expect(
+      unused.map(({ name }) => name),
+      'show it in the README, or move it to src/internal.ts',
+    ).toEqual([])
+  })
+})
 
 it.each(publishedLibraries)('$name documents every public export', (library) => {
   expect(publicEntries(library).flatMap(({ source }) => findGaps(source))).toEqual([])
@@ -37,31 +83,29 @@ describe('installing a library', () => {
   }
 
   const thatInstall = (dependency: string): readonly string[] =>
-    publishedLibraries
-      .filter(({ name }) => installedWith(name).has(dependency))
-      .map(({ folder }) => folder.replace(/.*\//, ''))
+    publishedLibraries.filter(({ name }) => installedWith(name).has(dependency)).map(({ folder }) => folder)
 
-  it.each(libraries.filter((library) => library.private))('never needs $name, which is private', ({ name }) => {
-    expect(thatInstall(name), 'list it in devDependencies, so that it is bundled').toEqual([])
+  it.each(publishedLibraries)('$name installs no other package of ours', ({ name }) => {
+    const ours = [...installedWith(name)].filter((one) => one.startsWith('@cluster/'))
+    expect(ours, 'list them in devDependencies: the build bundles them').toEqual([name])
   })
 
   it.each([
-    ['@cluster/scheduler', 5],
-    ['@cluster/kv', 2],
-    ['@cluster/raft', 2],
-    ['@cluster/http', 4],
-    ['@cluster/fleet-api', 8],
+    ['@cluster/unit-file', 2],
+    ['@cluster/scheduler', 2],
+    ['@cluster/subnet', 2],
+    ['@cluster/auth', 1],
+    ['@cluster/kv', 1],
+    ['@cluster/raft', 1],
   ])('%s brings at most %i packages', (name, packagesMax) => {
     const names = [...installedWith(name)]
     expect(names.length, names.join(', ')).toBeLessThanOrEqual(packagesMax)
   })
 
   it.each([
-    ['@cluster/pki', ['machine-setup', 'pki', 'trust']],
-    ['@cluster/scheduler', ['fleet', 'fleet-ops', 'machine-setup', 'rollout', 'scheduler', 'testing']],
-    ['dbus-next', ['systemd']],
-    ['dns-packet', ['dns']],
-    ['koffi', ['flannel', 'linux-net']],
+    ['@peculiar/x509', ['libs/pki']],
+    ['dbus-next', []],
+    ['koffi', []],
     ['pino', []],
   ])('brings %s only for %j', (dependency, expected) => expect(thatInstall(dependency)).toEqual(expected))
 })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import glob from 'fast-glob'
 import { expect, it } from 'vitest'
-import { libraries } from './libraries.ts'
+import { sourcesBySpecifier } from './libraries.ts'
 import { findUnreachable } from './reachability.ts'
 
 const find = (patterns: readonly string[], ignore: readonly string[] = []): readonly string[] =>
@@ -27,14 +27,9 @@ it('a program or an example reaches every function, class and constant of the li
   const sources = find(['{libs,libs/internal,apps}/*/src/**/*.{ts,tsx}'], notSource)
   const ours = new Set([...roots, ...sources, ...find(['libs/testing/support/*.ts'])])
   const read = (path: string) => (ours.has(path) ? readFileSync(join(projectRoot, path), 'utf8') : undefined)
-  const entries = libraries.flatMap(({ folder, name, exports }) =>
-    Object.entries(exports).map(
-      ([path, target]) => [name + path.slice(1), join(folder, target['@cluster/source'] ?? '')] as const,
-    ),
-  )
   // Tests are the users of `@cluster/testing`, and knip checks those.
   const checked = sources.filter((file) => !file.startsWith('libs/testing/'))
-  const unreachable = findUnreachable({ read, entries: new Map(entries) }, roots, checked)
+  const unreachable = findUnreachable({ read, entries: sourcesBySpecifier }, roots, checked)
   expect(unreachable, 'delete it, or show it in an example').toEqual([])
 }, 120_000)
 

@@ -31,7 +31,7 @@ release   Sets the version, builds, runs the gates, and writes all files to dist
 registry  Serves all packages from a registry on 127.0.0.1, until Ctrl-C.
   --port PORT     default: 4873; 0 takes any free port
 
-pack      Writes the tarballs of these packages and of their dependencies to dist/npm. Default: all.
+pack      Writes the tarballs of these packages to dist/npm. Default: all.
 `
 
 const root = process.cwd()

@@ -43,27 +43,15 @@ export function publishedManifest(source: Manifest, { url, keywords }: Project, 
 }
 
 /**
- * The packages of these names and all of ours that they need, each after its dependencies. Published in this order, no
- * package is ever in the registry without its dependencies.
+ * The packages of these names.
  *
  * @throws ReleaseError `release/bad-package` if one of them is not among `manifests`
  */
-export function withDependencies(names: readonly string[], manifests: readonly Manifest[]): readonly Manifest[] {
-  const [seen, ordered] = [new Set<string>(), [] as Manifest[]]
-  const visit = (name: string, dependent?: string): void => {
-    if (seen.has(name)) return
-    seen.add(name)
+export const selectPackages = (names: readonly string[], manifests: readonly Manifest[]): readonly Manifest[] =>
+  [...new Set(names)].map((name) => {
     const manifest = manifests.find((one) => one.name === name)
-    if (manifest === undefined) {
-      const problem = dependent === undefined ? name : `${dependent} depends on ${name}, which`
-      throw new ReleaseError('release/bad-package', `${problem} is not a published package`, {
-        hint: `these are: ${manifests.map((one) => one.name.replace('@cluster/', '')).join(', ')}`,
-      })
-    }
-    for (const dependency of Object.keys(manifest.dependencies ?? {}))
-      if (dependency.startsWith('@cluster/')) visit(dependency, name)
-    ordered.push(manifest)
-  }
-  for (const name of names) visit(name)
-  return ordered
-}
+    if (manifest !== undefined) return manifest
+    throw new ReleaseError('release/bad-package', `${name} is not a published package`, {
+      hint: `these are: ${manifests.map((one) => one.name.replace('@cluster/', '')).join(', ')}`,
+    })
+  })

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { ReleaseError } from './errors.ts'
-import { type Manifest, publishedManifest, withDependencies } from './manifest.ts'
+import { type Manifest, publishedManifest, selectPackages } from './manifest.ts'
 import { withAbsoluteLinks, withInstallCommand } from './markdown.ts'
 import { type Project, renameScope } from './project.ts'
 import { run } from './run-program.ts'
@@ -24,12 +24,12 @@ export type PackOptions = {
   readonly output: string
   /** The tag that links point to. Default: `HEAD`, the repository's default branch. */
   readonly ref?: string
-  /** Names without the scope; their dependencies are packed too. Default: every package that is not private. */
+  /** Names without the scope. Default: every package that is not private. */
   readonly only?: readonly string[]
 }
 
 /**
- * Packs the built packages of libs/ and apps/, and returns each after its dependencies.
+ * Packs the built packages of libs/ and apps/.
  *
  * @throws ReleaseError `release/bad-package`
  */
@@ -50,7 +50,7 @@ export async function packPackages(project: Project, options: PackOptions): Prom
 
   const staging = mkdtempSync(join(tmpdir(), 'cluster-pack-'))
   try {
-    const tarballs = withDependencies(names, manifests).map((manifest): Tarball => {
+    const tarballs = selectPackages(names, manifests).map((manifest): Tarball => {
       const [name, folder = ''] = [renameScope(manifest.name, scope), folders.get(manifest.name)]
       stage(project, manifest, { folder, ref, copy: join(staging, folder) })
       const file = join(output, `${name.slice(1).replace('/', '-')}-${manifest.version}.tgz`)

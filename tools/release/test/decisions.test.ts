@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { publishedManifest, withDependencies } from '../src/manifest.ts'
+import { publishedManifest, selectPackages } from '../src/manifest.ts'
 import { newestSection, withAbsoluteLinks, withInstallCommand } from '../src/markdown.ts'
 import { type Checkout, type Destination, planRelease } from '../src/plan.ts'
 import { pagesUrlOf, renameScope } from '../src/project.ts'
@@ -90,12 +90,9 @@ it('publishes a program without its bundled dependencies and its entries for the
   expect(['bin', 'exports', 'dependencies', 'nx'].filter((field) => field in manifest)).toEqual(['bin'])
 })
 
-it('orders packages after their dependencies, and refuses a dependency that is not published', () => {
-  const a = { name: '@cluster/a', version: '1', dependencies: { '@cluster/b': '1', yaml: '2' } }
-  const [b, c] = [
-    { name: '@cluster/b', version: '1' },
-    { name: '@cluster/c', version: '1' },
-  ]
-  expect(withDependencies([a.name], [a, b, c])).toEqual([b, a])
-  expect(() => withDependencies([a.name], [a, c])).toThrow('@cluster/a depends on @cluster/b, which is not a published')
+it('selects packages by name, and refuses one that is not published', () => {
+  const a = { name: '@cluster/a', version: '1' }
+  const b = { name: '@cluster/b', version: '1' }
+  expect(selectPackages([b.name, b.name], [a, b])).toEqual([b])
+  expect(() => selectPackages([b.name], [a])).toThrow('@cluster/b is not a published package')
 })

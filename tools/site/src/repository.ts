@@ -32,7 +32,6 @@ export type Repository = {
 }
 
 type Manifest = {
-  readonly private?: boolean
   readonly description: string
   readonly exports: Readonly<Record<string, string | Readonly<Record<string, string>>>>
 }
@@ -44,7 +43,7 @@ export function readRepository(root: string): Repository {
   const libraries = readdirSync(join(root, 'libs')).flatMap((name) => {
     if (!existsSync(join(root, 'libs', name, 'package.json'))) return []
     const manifest: Manifest = JSON.parse(read(`libs/${name}/package.json`))
-    return manifest.private ? [] : [{ name, description: manifest.description, entries: publicEntries(name, manifest) }]
+    return [{ name, description: manifest.description, entries: publicEntries(name, manifest) }]
   })
   const url = repository.url.replaceAll(/^git\+|\.git$/g, '')
   return { root, url, scope: config.scope, version, files: filesBelow(root, '').sort(), read, libraries }
@@ -53,7 +52,7 @@ export function readRepository(root: string): Repository {
 const publicEntries = (library: string, { exports }: Manifest): readonly Entry[] =>
   Object.entries(exports).flatMap(([subpath, target]) => {
     // An entry without types is not published.
-    if (typeof target === 'string' || !('types' in target) || /\binternal\b/.test(subpath)) return []
+    if (typeof target === 'string' || !('types' in target)) return []
     return [{ name: library + subpath.slice(1), file: join('libs', library, target['@cluster/source'] ?? '') }]
   })
 

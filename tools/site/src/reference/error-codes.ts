@@ -29,7 +29,7 @@ export function errorCodesPage({ files, read }: Pick<Repository, 'files' | 'read
   )
   const markdown = blocks(
     '# Error codes',
-    'The libraries throw a `ClusterError` when a disk, the network or a peer fails, or when an argument is invalid. It has a `code`, a `message`, and often a `hint` that says what to do. Codes never change, so recognize an error by its code: `isClusterError(error, CODE)`, from [`@cluster/prelude`](/libraries/prelude.md).',
+    'Each library throws its own error class, such as `KvError`, when a disk, the network or a peer fails, or when an argument is invalid. The error has a `code`, a `message`, and often a `hint` that says what to do. Codes never change, so recognize an error by its code.',
     ...sections,
   )
   return { route: 'reference/error-codes', markdown }
