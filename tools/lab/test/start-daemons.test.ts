@@ -149,6 +149,14 @@ describe.skipIf(!canIsolate)('flanneld, as root on a computer with its own netwo
     expect(await computer.observe()).toBe(before)
   })
 
+  it('does not look for the store of another user', async () => {
+    const computer = await openComputer()
+    const stranger = ['setpriv', '--reuid=1234', '--regid=1234', '--clear-groups']
+    const words = `${computer.clone.folder}/apps/fleetd/dist/fleetd.cjs --store-listen=unix:///stranger.sock`
+    await computer.clone.start(`sh -c 'echo up; sleep 600; exit' ${words}`, 'up', stranger)
+    expect((await computer.type(startFlanneld)).stderr).toContain('cannot read a store at http://127.0.0.1:')
+  })
+
   it('says how to start a store, and cleans up also when the store has stopped first', async () => {
     const computer = await openComputer()
     const before = await computer.observe()
