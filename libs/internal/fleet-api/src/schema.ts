@@ -244,6 +244,10 @@ export const agentUnitReportSchema = wireObject({
   ),
   ports: withOpenApiDescription('The numbers of its ports, by name', v.optional(v.record(v.string(), v.number()))),
   reason: v.optional(unitReason),
+  refusedText: withOpenApiDescription(
+    'If reason is about a call that systemd has refused: the hash of the text that the unit should have had then',
+    optionalString,
+  ),
   restartLoop: withOpenApiDescription(
     'Present while the unit keeps restarting, also in the moments in which it is active',
     v.optional(unitReason),

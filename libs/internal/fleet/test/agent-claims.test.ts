@@ -44,7 +44,7 @@ const report = {
   own: below(
     'report',
     `fetch.hash hasEnded health.status inspecting invocation job.kind job.result outdated machineText optionsHash restarts
-    start.status start.outcome startedAtMs stoppedByTarget timer.nextElapseMs wasStopped ${below(reasons, 'kind')}`,
+    refusedText start.status start.outcome startedAtMs stoppedByTarget timer.nextElapseMs wasStopped ${below(reasons, 'kind')}`,
   ),
   shown: below(
     'report',

@@ -1,10 +1,11 @@
 /** Holds the state machine (`unit-fsm.ts`) of every unit that the agent knows, and summarises it for the publisher. */
 
-import type { AgentUnitReport, UnitFailureReason } from '@cluster/fleet-api'
+import type { AgentUnitReport } from '@cluster/fleet-api'
 import {
   initialManagedUnit,
   type ManagedUnit,
   nextUnitState,
+  type StepFailure,
   type UnitEvent,
   type UnitReload,
   unitFileHashAtLaunch,
@@ -67,7 +68,7 @@ export type UnitSummary = {
   /** ID of the last start, stop or restart command that the agent carried out or tried. */
   readonly order: string | undefined
   /** The systemd call that failed, or the start that the agent postpones, with the reason. */
-  readonly problem: (Pick<AgentUnitReport, 'job'> & { readonly reason: UnitFailureReason }) | undefined
+  readonly problem: Pick<StepFailure, 'job' | 'reason' | 'hash'> | undefined
   /** Until then, a start that systemd refused is reported as pending: a missing dependency may be loaded shortly. */
   readonly pendingUntilMs: number | undefined
 }

@@ -100,6 +100,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       // A pull that `Restart=` repeats must not suspend `ReadyTimeoutSec=` again and again.
       fetch: fetch ?? (subState === 'pulling' && !runtime?.restarts ? { hash } : undefined),
       reason: isPending ? undefined : (problem?.reason ?? findings.reason),
+      refusedText: isPending ? undefined : problem?.hash,
       restarts: runtime?.restarts || undefined,
       startedAtMs: runtime?.startedAtMs,
       anonymousVolumes: runtime?.anonymousVolumes,

@@ -71,7 +71,8 @@ export function createStepRunner(options: StepRunnerOptions) {
       step.kind === 'stop' || step.kind === 'unload' ? 'stop' : 'start',
     )
     const target = unitHashAndTarget(view, unit)
-    return managed.dispatch(unit, { type: 'step-failed', step, reason, target, nowMs, jitter: random.next() }).backOff
+    const failed = { step, reason, hash: view.units.get(unit)?.hash, target, nowMs, jitter: random.next() }
+    return managed.dispatch(unit, { type: 'step-failed', ...failed }).backOff
   }
 
   const reloadUnit = async (step: AgentStep, hash: string): Promise<void> => {

@@ -41,6 +41,8 @@ export type StartJob = { readonly kind: 'none' } | { readonly kind: 'queued' | '
 export type StepFailure = Pick<AgentUnitReport, 'job'> & {
   readonly step: AgentStep['kind']
   readonly reason: UnitFailureReason
+  /** Hash of the registry's text at the time of the step. */
+  readonly hash?: string | undefined
   readonly target: string
   readonly invocation: string | undefined
 }
@@ -86,7 +88,8 @@ type Observed = {
   readonly hasOrders: boolean
 }
 
-type StepFailed = Retry & { readonly type: 'step-failed'; readonly step: AgentStep; readonly reason: UnitFailureReason }
+type StepFailed = Retry &
+  Pick<StepFailure, 'reason' | 'hash'> & { readonly type: 'step-failed'; readonly step: AgentStep }
 
 /** The events of a unit's state machine. `order` is the ID of a one-time start, stop or restart command. */
 export type UnitEvent =
@@ -299,12 +302,12 @@ function stillApplies(failure: StepFailure, { runtime, target, placement }: Obse
 }
 
 function afterFailure(unit: ManagedUnit, failed: StepFailed): ManagedUnit {
-  const { step, reason, target, nowMs, jitter } = failed
+  const { step, reason, hash, target, nowMs, jitter } = failed
   const job: AgentUnitReport['job'] =
     step.kind === 'load' || step.kind === 'reload-unit'
       ? undefined
       : { kind: step.kind === 'unload' ? 'stop' : step.kind, result: 'failed' }
-  const failure = { step: step.kind, reason, job, target, invocation: unit.invocation }
+  const failure = { step: step.kind, reason, hash, job, target, invocation: unit.invocation }
   if (isStartOrRestart(step) && step.order === undefined) return { ...afterRefusal(unit, failed), failure }
   const backOff = backOffAfterFailure(unit.backOff, stepBackOffKey(step, target), nowMs, jitter)
   return { ...unit, failure, backOff, takenOrder: step.order ?? unit.takenOrder }

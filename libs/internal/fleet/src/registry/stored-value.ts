@@ -151,6 +151,7 @@ function sanitizeUnitReport(report: AgentUnitReport): AgentUnitReport {
     hasEnded: report.hasEnded,
     wasStopped: report.wasStopped,
     reason: reason && sanitizeReason(reason),
+    refusedText: lineOf(report.refusedText),
     lastFailure: lastFailure && sanitizeReason(lastFailure),
     restartLoop: restartLoop && sanitizeReason(restartLoop),
     restarts: report.restarts,

@@ -15,7 +15,8 @@ export const instanceFailureSchema = factUnion(
 
 /**
  * Why an instance fails an update, or is recovered. `failed`: systemd has given it up. `not-prepared`: its agent could
- * not fetch or reload what the text needs. `detail` and `line` quote the agent's report, and are only for display.
+ * not fetch or reload what the text needs, or systemd refuses the text. `detail` and `line` quote the agent's report,
+ * and are only for display.
  */
 export type InstanceFailure = v.InferOutput<typeof instanceFailureSchema>
 

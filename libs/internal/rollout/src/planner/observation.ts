@@ -56,7 +56,7 @@ export type Run = {
   /** The ID of the last order that the agent has taken. */
   readonly order?: string | undefined
   readonly problem?: Problem | undefined
-  /** The agent prepares the text with this hash: it fetches files or an image, or reloads. `problem`: that has failed. */
+  /** The agent prepares the text with this hash: it fetches files or an image, or reloads. `problem`: that has failed, or systemd refuses the text. */
   readonly pending?: { readonly hash: string; readonly problem?: Problem | undefined } | undefined
 }
 

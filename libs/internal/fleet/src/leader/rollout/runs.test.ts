@@ -41,6 +41,9 @@ it.each<[AgentUnitReport, Partial<Run>]>([
     { pending: { hash: runningState.hash, problem: { text: 'reload-failed' } } },
   ],
   [because('reload-failed'), { pending: undefined }],
+  [{ refusedText: 'next', ...because('unsupported') }, { pending: { hash: 'next', problem: { text: 'unsupported' } } }],
+  [{ refusedText: 'next', ...because('missing-dependency') }, { pending: undefined }],
+  [{ refusedText: 'next', ...because('no-answer') }, { pending: undefined }],
 ])('a serving unit that reports %j has %j', (report, run) =>
   expect(runOf({ ...runningState, report })).toMatchObject(run),
 )

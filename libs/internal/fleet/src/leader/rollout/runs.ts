@@ -56,6 +56,19 @@ const holdReasons: readonly (UnitFailureReason['kind'] | undefined)[] = [
   'job-runs',
 ]
 
+/**
+ * The refusals of a load or a start that no retry changes. Only another text does, or an operator on that machine. Other
+ * refusals, such as that for a missing dependency, may end when another unit arrives.
+ */
+const permanentRefusals: readonly (UnitFailureReason['kind'] | undefined)[] = [
+  'unsupported',
+  'bad-setting',
+  'invalid-name',
+  'name-taken',
+  'masked',
+  'start-refused',
+]
+
 /** The run that a state describes. */
 export function runOf(state: UnitState): Run {
   const { report = {} } = state
@@ -66,6 +79,10 @@ export function runOf(state: UnitState): Run {
   // The process serves on after a failed reload, but it will never have the new files.
   const failedReload =
     isOutdated && reason?.kind === 'reload-failed' ? { hash: state.hash, problem: problemOf(reason) } : undefined
+  const refused =
+    report.refusedText !== undefined && permanentRefusals.includes(reason?.kind)
+      ? { hash: report.refusedText, problem: problemOf(reason) }
+      : undefined
   return {
     hash: state.hash,
     status: runStatusOf(status, state),
@@ -90,7 +107,9 @@ export function runOf(state: UnitState): Run {
     // Neither a restart nor another machine helps while the leader withholds a secret.
     isHeld: holdReasons.includes(reason?.kind),
     isPaused: reason?.kind === 'paused' || undefined,
-    pending: fetch ? { hash: fetch.hash, problem: problemOf(withImageRemedy(fetch.reason)) } : failedReload,
+    pending: fetch
+      ? { hash: fetch.hash, problem: problemOf(withImageRemedy(fetch.reason)) }
+      : (refused ?? failedReload),
   }
 }
 
