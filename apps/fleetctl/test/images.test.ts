@@ -227,6 +227,12 @@ describe('the machine that resolves a tag', () => {
     expect(await run('apply shop/', 1)).toContain('apt install podman')
   })
 
+  it('is not told to install podman on machines without systemd', async () => {
+    const { registry, run } = await open()
+    for (const index of [0, 1, 2]) registry.answers.set(index, { kind: 'no-systemd' })
+    expect(await run('apply shop/', 1)).toContain('containers need real machines')
+  })
+
   it('pulls only for a deployer of the unit', async () => {
     const { cluster, registry } = await open()
     const request = { group: 'web@.service', client: 'podman', image, machines: [testMachineId(0)] }

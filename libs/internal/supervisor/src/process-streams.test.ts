@@ -18,7 +18,7 @@ function openPorts() {
     ['a.timer', state],
   ])
   return {
-    ...createProcessStreamPorts(directory, { list: async () => states }),
+    ...createProcessStreamPorts(directory, { changes: () => expect.unreachable(), list: async () => states }),
     say(unit: string, timeMs: number, invocationId = 'one'): void {
       const writer = openJournalWriter(directory, unit)
       writer.write({ timeMs, unit, message: '', invocationId })

@@ -1,31 +1,22 @@
-/** What a machine without systemd serves on streams: the logs of its units, and what their processes use. */
+/** What a machine without systemd serves on streams: the logs of its units, what their processes use, and sessions. */
 
 import { cpus, freemem, totalmem } from 'node:os'
 import { allowManyListeners, createChannel } from '@cluster/prelude'
-import {
-  type JournalEntry,
-  type JournalScan,
-  type MachineUsage,
-  type OpenUnitSession,
-  SystemdError,
-  type UnitManager,
-} from '@cluster/unit-manager'
+import type { JournalEntry, JournalScan, MachineUsage, UnitManager, UnitSessionRequest } from '@cluster/unit-manager'
 import { readTextOrEmpty } from './best-effort.ts'
 import { readProcessJournal } from './process-journal.ts'
+import { openProcessSession } from './process-session.ts'
 import { listProcesses, selectUnitProcesses } from './service/process-table.ts'
 
 /** The stream ports of fleetd for the supervisor with this state directory. */
-export const createProcessStreamPorts = (directory: string, units: Pick<UnitManager, 'list'>) => ({
+export const createProcessStreamPorts = (directory: string, units: Pick<UnitManager, 'list' | 'changes'>) => ({
   scanLog: (scan: JournalScan, signal: AbortSignal) =>
     scan.order === 'follow' ? followJournals(directory, scan, signal) : scanJournals(directory, scan, signal),
+  resolveTag: async () => ({ kind: 'no-systemd' }) as const,
   readUsage: () => readUsage(units),
-  openSession,
+  openSession: (request: UnitSessionRequest, signal: AbortSignal) =>
+    openProcessSession(directory, units, request, signal),
 })
-
-const openSession: OpenUnitSession = () =>
-  Promise.reject(
-    new SystemdError('systemd/refused', 'this machine runs its units without systemd, so it runs no commands in them'),
-  )
 
 const batchLength = 200
 

@@ -346,7 +346,7 @@ function startSupervisor(
  * Units can read the supervisor's environment through /proc and `PassEnvironment=`, so it gets only an allowlist and
  * none of the agent's secrets. Variables meant for units go in the `environment` option.
  */
-const supervisorEnvironment = (): NodeJS.ProcessEnv =>
+export const supervisorEnvironment = (): NodeJS.ProcessEnv =>
   Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(?:PATH|HOME|TZ|LANG|LC_[A-Z]+)$/.test(name)))
 
 const lastLine = (path: string): string =>

@@ -3,9 +3,9 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { createInterface } from 'node:readline'
-import { Duplex, PassThrough, type Readable, type Writable } from 'node:stream'
-import { assert, createChannel } from '@cluster/prelude'
-import { SystemdError, type TerminalSize, type UnitSession } from '@cluster/unit-manager'
+import { Duplex, PassThrough, type Writable } from 'node:stream'
+import { assert } from '@cluster/prelude'
+import { createSessionOutput, SystemdError, type TerminalSize, type UnitSession } from '@cluster/unit-manager'
 import type { SessionFiles } from './session-unit.ts'
 
 export type SessionIo = Pick<UnitSession, 'output' | 'write' | 'endInput' | 'resize'> & {
@@ -16,29 +16,14 @@ export type SessionIo = Pick<UnitSession, 'output' | 'write' | 'endInput' | 'res
   readonly close: () => void
 }
 
-type Chunk = UnitSession['output'] extends AsyncIterable<infer Item> ? Item : never
-
 const ignore = (): void => undefined
-
-function createOutput() {
-  const output = createChannel<Chunk>()
-  const copies: Promise<void>[] = []
-  const copy = async (stream: Chunk['stream'], from: Readable): Promise<void> => {
-    for await (const bytes of from) await output.send({ stream, bytes })
-  }
-  return {
-    output,
-    add: (stream: Chunk['stream'], from: Readable): void => void copies.push(copy(stream, from).catch(ignore)),
-    finish: (): void => void Promise.all(copies).then(output.close),
-  }
-}
 
 const writeTo = (stream: Writable, bytes: Uint8Array): Promise<void> =>
   new Promise((resolve) => stream.write(bytes, () => resolve()))
 
 /** Listens at `PATH.0`, `PATH.1` and `PATH.2`. */
 export async function openSessionSockets(path: string): Promise<SessionIo> {
-  const { output, add, finish } = createOutput()
+  const { output, add, finish } = createSessionOutput()
   const input = new PassThrough().on('error', ignore)
   const connections: Socket[] = []
   const onInput = (socket: Socket): void => {
@@ -85,7 +70,7 @@ export async function openSessionTerminal(size: TerminalSize): Promise<SessionIo
   const [input, screen, , control] = child.stdio
   assert(input !== null && screen !== null && control instanceof Duplex, 'the child has these pipes')
   for (const stream of [input, control]) stream.on('error', ignore)
-  const { output, add, finish } = createOutput()
+  const { output, add, finish } = createSessionOutput()
   add('stdout', screen)
   const close = (): void => {
     child.kill('SIGKILL')

@@ -7,8 +7,8 @@ import {
   isContainerClient,
 } from '@cluster/unit-file/internal'
 import type { UnitSessionRequest } from '@cluster/unit-manager'
+import { type SessionMarks, sessionMarks } from '@cluster/unit-manager'
 import { companionRefusal, escapePercent, inheritedSettings, type LoadedService } from './companion-unit.ts'
-import { type SessionMarks, sessionMarks } from './session-marks.ts'
 import { dbusArrayItems } from './systemd-bus.ts'
 
 /** The terminal of a session, or the sockets of its input, output and errors. */

@@ -6,12 +6,17 @@ import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import { createSerialQueue } from '@cluster/prelude'
-import { SystemdError, type UnitSession, type UnitSessionRequest } from '@cluster/unit-manager'
+import {
+  SystemdError,
+  sessionMarks,
+  signalCommand,
+  type UnitSession,
+  type UnitSessionRequest,
+} from '@cluster/unit-manager'
 import { companionName, requireSameSettings } from './companion-unit.ts'
 import { linkPath, readService } from './loaded-service.ts'
 import { runAsTransientUnit } from './run-as-unit.ts'
 import { openSessionSockets, openSessionTerminal } from './session-io.ts'
-import { sessionMarks, signalCommand } from './session-marks.ts'
 import { renderSessionUnit, runsContainer } from './session-unit.ts'
 import type { SystemdClient } from './systemd-client.ts'
 

@@ -83,6 +83,7 @@ export {
 } from './rules/service-rules.ts'
 export { nextElapse } from './rules/timer-machine.ts'
 export { noDependencies, type UnitGraph } from './rules/transaction.ts'
+export { guardCommand, type SessionMarks, sessionMarks, signalCommand } from './session-marks.ts'
 export { type ActiveStateCategory, classifyActiveState, hasEnded, isActiveOrActivating } from './states.ts'
 export { openUnitDirectory, type UnitDirectory, type UnitDirectoryEntry } from './unit-directory.ts'
 export {
@@ -106,4 +107,5 @@ export type {
 } from './unit-manager.ts'
 export { portsAndHealthCheck } from './unit-ports.ts'
 export type { OpenUnitSession, TerminalSize, UnitSession, UnitSessionRequest } from './unit-session.ts'
+export { createSessionOutput } from './unit-session.ts'
 export type { MachineUsage, UnitUsage, UsageCounters } from './usage.ts'

@@ -12,6 +12,7 @@ export type TagResolution =
   | { readonly kind: 'resolved'; readonly digest: string }
   | { readonly kind: 'failed'; readonly text: string; readonly isPresent: boolean; readonly isDenied: boolean }
   | { readonly kind: 'no-engine' }
+  | { readonly kind: 'no-systemd' }
 
 /** Runs a command, and resolves to its output, or to its error output if it fails. */
 type Run = (argv: readonly string[]) => Promise<Result<string, string>>

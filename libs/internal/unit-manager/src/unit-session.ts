@@ -1,4 +1,5 @@
 /** A command that runs with the settings of a unit, for `fleetctl exec` and `fleetctl run`. */
+import { createChannel } from '@cluster/prelude'
 
 /** The size of a terminal, in characters. */
 export type TerminalSize = { readonly rows: number; readonly columns: number }
@@ -36,3 +37,20 @@ export type UnitSession = {
  * @throws SystemdError `systemd/refused`, `systemd/unavailable`
  */
 export type OpenUnitSession = (request: UnitSessionRequest, signal: AbortSignal) => Promise<UnitSession>
+
+type Chunk = UnitSession['output'] extends AsyncIterable<infer Item> ? Item : never
+
+/** Merges the streams of a command into the `output` of its session. After `finish`, that ends with the last of them. */
+export function createSessionOutput() {
+  const output = createChannel<Chunk>()
+  const copies: Promise<void>[] = []
+  const copy = async (stream: Chunk['stream'], from: AsyncIterable<Uint8Array>): Promise<void> => {
+    for await (const bytes of from) await output.send({ stream, bytes })
+  }
+  return {
+    output,
+    add: (stream: Chunk['stream'], from: AsyncIterable<Uint8Array>): void =>
+      void copies.push(copy(stream, from).catch(() => undefined)),
+    finish: (): void => void Promise.all(copies).then(output.close),
+  }
+}

@@ -141,9 +141,9 @@ export const streamBugs: readonly PlantedBug[] = [
     name: 'exec-spares-descendants',
     about: 'A process in a container that has cleared its environment outlives its session',
     promise: ['docs/security.md', '[^exec-marks]'],
-    file: 'libs/internal/systemd/src/session-marks.ts',
+    file: 'libs/internal/unit-manager/src/session-marks.ts',
     find: 'n < 999',
     replace: 'n < 0',
-    test: ['libs/internal/systemd/src/session-marks.test.ts', 'a child without any mark'],
+    test: ['libs/internal/unit-manager/src/session-marks.test.ts', 'a child without any mark'],
   },
 ]

@@ -70,6 +70,12 @@ export const resolveImage: RouteHandler<'resolveImage'> = async (context, call) 
   const failure = failures.find(({ isPresent }) => isPresent) ?? failures[0]
   if (failure === undefined) {
     if (answers.length < input.machines.length || input.machines.length === 0) return skipped
+    if (answers.every(({ kind }) => kind === 'no-systemd'))
+      return {
+        kind: 'failed',
+        text: 'its machines run units without systemd',
+        hint: 'containers need real machines with systemd',
+      }
     const hint = `on those machines: ${installCommandOf(client) ?? `install ${client}`}`
     return { kind: 'failed', text: `no machine that may run it has ${client}`, hint }
   }

@@ -23,6 +23,7 @@ const resolutionSchema = v.variant('kind', [
   v.object({ kind: v.literal('resolved'), digest: v.pipe(v.string(), v.regex(/^sha256:[\da-f]{64}$/)) }),
   v.object({ kind: v.literal('failed'), text: sanitizedLineSchema, isPresent: v.boolean(), isDenied: v.boolean() }),
   v.object({ kind: v.literal('no-engine') }),
+  v.object({ kind: v.literal('no-systemd') }),
 ])
 
 /** A member's side. @throws FleetError `fleet/stream` */

@@ -231,7 +231,11 @@ function workingDirectoryOf({ workingDirectory }: ServiceDefinition, home: strin
   return isOptional ? '/' : undefined
 }
 
-function findExecutable(path: string, searchPath: readonly string[], environment: Environment): string | undefined {
+export function findExecutable(
+  path: string,
+  searchPath: readonly string[],
+  environment: Environment,
+): string | undefined {
   const places =
     searchPath.length > 0 ? searchPath : (environment.get('PATH') ?? defaultExecSearchPath).split(delimiter)
   const candidates = path.startsWith('/') ? [path] : places.map((place) => join(place, path))

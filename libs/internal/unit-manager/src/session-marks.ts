@@ -1,6 +1,6 @@
 /**
- * Finds the processes of a session in a container. They are not in the companion's cgroup, and `docker exec` and
- * `podman exec` pass no signal on. So they carry two marks that children inherit: a variable, and a resource limit, which
+ * Finds the processes of a session that has no cgroup: one in a container, to which `docker exec` and `podman exec` pass
+ * no signal, or one without systemd. They carry two marks that children inherit: a variable, and a resource limit, which
  * survives `env -i`, `setsid` and a double fork. Linux has ignored `RLIMIT_RSS` since 2.4.30, so its value is free for that.
  */
 
@@ -24,13 +24,17 @@ const listMarked = `{ grep -lszxF "$1" /proc/[0-9]*/environ; grep -ls "^Max resi
 const signalMarked = `for _ in 1 2 3 4 5; do pids=$(${listMarked})
   [ -n "$pids" ] && kill -s "$3" $pids; [ -n "$pids" ] && [ "$3" = KILL ] || break; done; true`
 
-/** The command that sends a signal, such as `KILL`, to the processes of a session. It needs all rights of root. */
-export const signalCommand = ({ variable, rssLimitKib }: SessionMarks, signal: string): readonly string[] => [
-  '/bin/sh',
-  '-c',
-  signalMarked,
-  'sh',
-  variable,
-  String(rssLimitKib * 1024),
-  signal,
-]
+/** Waits for the end of its input. Then it sends SIGTERM and SIGHUP, and after 5 s SIGKILL. */
+const guardMarked = `read -r _; pids=$(${listMarked}); [ -n "$pids" ] || exit 0
+kill -s TERM $pids; kill -s HUP $pids
+deadline=$(($(date +%s) + 5)); while [ -n "$(${listMarked})" ] && [ "$(date +%s)" -le $deadline ]; do sleep 0.1; done
+${signalMarked}`
+
+const withMarks = (script: string, { variable, rssLimitKib }: SessionMarks, signal: string) =>
+  ['/bin/sh', '-c', script, 'sh', variable, String(rssLimitKib * 1024), signal] as const
+
+/** The command that sends a signal, such as `KILL`, to the processes of a session. It needs their user's rights, or root. */
+export const signalCommand = (marks: SessionMarks, signal: string) => withMarks(signalMarked, marks, signal)
+
+/** The command that ends the processes of a session when its input is closed, so also when its parent dies. */
+export const guardCommand = (marks: SessionMarks) => withMarks(guardMarked, marks, 'KILL')
