@@ -19,6 +19,9 @@ describe('a unit', () => {
   it.each([
     ['[Service]\nExecStart=/bin/true\nBindPaths=/a:/b\n', 'BindPaths= in line 3'],
     ['[Service]\nStateDirectory=a:b\n', 'without a link'],
+    ['[Unit]\nRequires=db.service docker.service\n', 'Requires= in line 2'],
+    ['[X-Fleet]\nBackup=03:00\n', 'Backup= is not supported'],
+    ['[Service]\nDelegate=yes\nRootDirectory=/a\n', 'Delegate= in line 2 (yes), RootDirectory= in line 3 (/a) are not'],
     ['[Service]\nType=forking\n', 'Type=exec'],
     ['[Service]\nWatchdogSec=5\n', 'WatchdogSec= in line 2'],
     ['[Service]\nStandardOutput=tty\n', 'StandardOutput= in line 2'],

@@ -1,4 +1,6 @@
 /** What the supervisor does with each option of a unit: it supports it, ignores it with a warning, or refuses the unit. */
+import { getOrCreate } from '@cluster/prelude'
+import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { knownOption, parseBoolean, parseTimeSpan, readSections } from '@cluster/unit-file/internal'
 import { unitTypeOf } from '@cluster/unit-manager'
 
@@ -15,7 +17,7 @@ type Rule = Support | ((value: string, account: SupervisorAccount) => Support)
 
 const words = (text: string): readonly string[] => text.trim().split(/\s+/)
 const refusedUnless = (isSupported: boolean, remedy: string): Support => (isSupported ? 'supported' : { remedy })
-const useSystemd = 'take it out, or run the unit on a machine with systemd'
+const useSystemd = 'run the unit on a real machine with systemd'
 
 /** Only root can switch accounts. Any other supervisor runs the unit with its own, unprivileged account. */
 const accountRule =
@@ -35,8 +37,7 @@ const dynamicUserRule: Rule = (value, { isRoot }) => {
 const table: readonly (readonly [sections: string, keys: string, rule: Rule])[] = [
   [
     'Unit',
-    `After Before BindTo BindsTo Conflicts OnFailure OnSuccess PartOf Requires RequiresOverridable Requisite
-     RequisiteOverridable StartLimitBurst StartLimitInterval StartLimitIntervalSec Wants
+    `After Before Conflicts OnFailure OnSuccess PartOf StartLimitBurst StartLimitInterval StartLimitIntervalSec Wants
      ConditionPathExists ConditionPathIsDirectory ConditionPathIsSymbolicLink ConditionFileNotEmpty
      ConditionFileIsExecutable ConditionDirectoryNotEmpty AssertPathExists AssertPathIsDirectory
      AssertPathIsSymbolicLink AssertFileNotEmpty AssertFileIsExecutable AssertDirectoryNotEmpty`,
@@ -105,6 +106,12 @@ const table: readonly (readonly [sections: string, keys: string, rule: Rule])[] 
   ],
 
   // Only some values of these are supported.
+  [
+    'Unit',
+    'BindTo BindsTo Requires RequiresOverridable Requisite RequisiteOverridable',
+    (value) =>
+      refusedUnless(!words(value).some((unit) => /^(?:docker|podman)\.(?:service|socket)$/.test(unit)), useSystemd),
+  ],
   ['Service', 'Type', (type) => serviceTypes[type] ?? 'supported'],
   [
     'Service',
@@ -142,7 +149,7 @@ const rules: ReadonlyMap<string, Rule> = new Map(
   ),
 )
 
-const useExec = { remedy: 'use Type=exec, or run the unit on a machine with systemd' }
+const useExec = { remedy: 'use Type=exec, or run the unit on a real machine with systemd' }
 
 /** Node.js has no Unix datagram sockets for notifications, and there is no bus to wait for. */
 const serviceTypes: Readonly<Record<string, Support>> = {
@@ -154,7 +161,7 @@ const serviceTypes: Readonly<Record<string, Support>> = {
 
 /** The result of checking a unit file for options that need systemd. */
 export type UnitOptionSupportReport = {
-  /** Each message names an option, its line and the remedy. If there are none, the unit is accepted. */
+  /** Each message names options, their lines and the remedy. If there are none, the unit is accepted. */
   readonly refusals: readonly string[]
   /** The number of the first line that is refused. */
   readonly refusedLine?: number | undefined
@@ -178,7 +185,7 @@ export function checkUnitOptionSupport(
   const assignments = readSections({ text }, unitType).events.flatMap((event) =>
     event.kind === 'assignment' ? [event.assignment] : [],
   )
-  const refusals: string[] = []
+  const placesByRemedy = new Map<string, string[]>()
   const ignoredKeys = new Set<string>()
   let refusedLine: number | undefined
   for (const { section, key, value, line } of assignments) {
@@ -188,9 +195,21 @@ export function checkUnitOptionSupport(
     const support = typeof rule === 'function' ? rule(value, account) : rule
     if (support === 'ignored') ignoredKeys.add(key)
     else if (support !== 'supported') {
-      refusals.push(`${key}= in line ${line} (${value}) is not supported without systemd: ${support.remedy}`)
+      getOrCreate(placesByRemedy, support.remedy, () => []).push(`${key}= in line ${line} (${value})`)
       refusedLine ??= line
     }
   }
+  // A backup runs restic in units of systemd.
+  if (
+    readOptionsOrEmpty(text).some(
+      (option) => option.section === 'X-Fleet' && option.name === 'Backup' && option.value !== '',
+    )
+  )
+    getOrCreate(placesByRemedy, useSystemd, () => []).push('Backup=')
+  const refusals = Array.from(
+    placesByRemedy,
+    ([remedy, places]) =>
+      `${places.join(', ')} ${places.length === 1 ? 'is' : 'are'} not supported without systemd: ${remedy}`,
+  )
   return { refusals, refusedLine, ignoredKeys: [...ignoredKeys] }
 }
