@@ -66,3 +66,15 @@ it('a refusal that may end does not fail the update', async () => {
   systemd.allow('app.service')
   expect(await world.outcome()).toBe('done')
 })
+
+it('a refused job halts a first revision at once, although only its timer would start it', async () => {
+  await using world = await createRefusingWorld()
+  const job = { ...app('v1', ['Type=oneshot', 'RootDirectory=/srv'], []), targetState: 'loaded' } as const
+  const text = '[Timer]\nOnCalendar=daily\n[X-Fleet]\nReadyTimeoutSec=1h\n'
+  await world.commit([job, { name: 'app.timer', text, targetState: 'launched', source: 'app.timer' }])
+  await world.clock.advance(30_000)
+  expect(await world.application()).toMatchObject({
+    state: 'halted',
+    revisions: [{ failure: { unit: 'app.service' } }],
+  })
+})

@@ -120,6 +120,14 @@ it('the failed fetch of another text is no failure', () => {
   expect(createInstance().at(0, { pending })).toMatchObject({ failure: undefined, isStuck: false })
 })
 
+it.each([
+  [true, { reason: { kind: 'not-prepared', detail: 'no' } }],
+  [undefined, undefined],
+] as const)('a unit that does not run fails only if its text is refused: %s', (isRefused, failure) => {
+  const pending = { hash, problem: { text: 'no' }, isRefused }
+  expect(createInstance().at(0, { status: 'stopped', pending })?.failure).toEqual(failure)
+})
+
 it('the third exit since the beginning of an update fails it', () => {
   const { at } = createInstance()
   at(0, { restarts: 0 }, 'first')

@@ -161,7 +161,7 @@ function observeInstance(
     isOverdue,
     failing,
     failure:
-      timer &&
+      (timer ?? pending?.isRefused) &&
       ((pending?.problem && withProblem({ kind: 'not-prepared' }, pending.problem)) ??
         failing ??
         (now - atUpdate >= exitsMax ? withProblem({ kind: 'exits', count: exitsMax }, problem) : undefined) ??

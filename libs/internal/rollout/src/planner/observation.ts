@@ -56,8 +56,13 @@ export type Run = {
   /** The ID of the last order that the agent has taken. */
   readonly order?: string | undefined
   readonly problem?: Problem | undefined
-  /** The agent prepares the text with this hash: it fetches files or an image, or reloads. `problem`: that has failed, or systemd refuses the text. */
-  readonly pending?: { readonly hash: string; readonly problem?: Problem | undefined } | undefined
+  /**
+   * The agent prepares the text with this hash: it fetches files or an image, or reloads. `problem`: that has failed.
+   * `isRefused`: the unit manager refuses the text itself, which also fails a unit that is only loaded.
+   */
+  readonly pending?:
+    | { readonly hash: string; readonly problem?: Problem | undefined; readonly isRefused?: true | undefined }
+    | undefined
 }
 
 /** What the planner needs to know about a machine. */

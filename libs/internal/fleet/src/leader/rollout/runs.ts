@@ -81,7 +81,7 @@ export function runOf(state: UnitState): Run {
     isOutdated && reason?.kind === 'reload-failed' ? { hash: state.hash, problem: problemOf(reason) } : undefined
   const refused =
     report.refusedText !== undefined && permanentRefusals.includes(reason?.kind)
-      ? { hash: report.refusedText, problem: problemOf(reason) }
+      ? { hash: report.refusedText, problem: problemOf(reason), isRefused: true as const }
       : undefined
   return {
     hash: state.hash,
