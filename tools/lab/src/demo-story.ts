@@ -8,9 +8,6 @@ import { LabError } from './errors.ts'
 import { formatSeconds, indented } from './terminal-lines.ts'
 import { until } from './until.ts'
 
-/** The target times in milliseconds. They are only printed, because a busy host can miss them through no fault of ours. */
-const aims = { startMs: 500, moveMs: 12_000 } as const
-
 export type DemoMachine = {
   /** The name shown in the demo's shell prompt. */
   readonly name: string
@@ -35,8 +32,6 @@ export type DemoCluster<Machine extends DemoMachine> = {
   readonly words: {
     /** The heading for the loss of a machine, such as `Power cut on node1`. */
     readonly lost: (name: string) => string
-    /** The label of the loss in the table of timings, such as `power cut`. */
-    readonly timingLabel: string
     /** The words that complete "4.8 s after …", such as `the power cut`. */
     readonly event: string
   }
@@ -49,8 +44,8 @@ type TypeOptions<Machine> = {
   readonly on?: Machine
   /** The exit code that the command must have. Default 0. */
   readonly exitCode?: number
-  /** The command is repeated until its output passes. */
-  readonly isReady?: (output: string) => boolean
+  /** The command is repeated until its result passes. */
+  readonly isReady?: (result: CommandResult) => boolean
 }
 
 type Telling<Machine extends DemoMachine> = {
@@ -102,13 +97,14 @@ export async function runDemoSteps<Machine extends DemoMachine>(
   await type('node under-load.mjs www@ fleetctl apply --yes shop/', { exitCode: 1 })
   await type('sed -i s/paeg.txt/page.txt/ shop/server.mjs && fleetctl apply --yes shop/')
 
-  const startMs = await startSingleUnits(telling)
-  const moveMs = losesMachine ? await loseOne(telling) : undefined
-  sayTimings(telling, startMs, moveMs)
+  await startSingleUnits(telling)
+  if (losesMachine) await loseOne(telling)
+
+  heading('The cluster is healthy')
+  await type('fleetctl status', { isReady: ({ code }) => code === 0 })
 }
 
-/** Gives how long hello.service took from the command to its being active. */
-async function startSingleUnits<M extends DemoMachine>(telling: Telling<M>): Promise<number> {
+async function startSingleUnits<M extends DemoMachine>(telling: Telling<M>): Promise<void> {
   const { stage, paint, say, heading, type } = telling
   heading('Single units: one that runs, and one that fits nowhere')
   const requestedMs = stage.nowMs()
@@ -119,11 +115,11 @@ async function startSingleUnits<M extends DemoMachine>(telling: Telling<M>): Pro
   await type('fleetctl journal --output cat hello.service', { on: place })
   await type('fleetctl start --no-block gpu.service')
   await type('fleetctl why gpu.service')
-  return startMs
+  await type('fleetctl destroy --yes gpu.service')
 }
 
-/** Kills the machine that runs www@1, and restarts it later. Returns the downtime of www@1. */
-async function loseOne<M extends DemoMachine>(telling: Telling<M>): Promise<number> {
+/** Kills the machine that runs www@1, and restarts it later. */
+async function loseOne<M extends DemoMachine>(telling: Telling<M>): Promise<void> {
   const { stage, paint, say, heading, type } = telling
   const lost = await runningPlace(telling, 'www@1.service')
   const others = stage.machines.filter((machine) => machine !== lost)
@@ -143,29 +139,10 @@ async function loseOne<M extends DemoMachine>(telling: Telling<M>): Promise<numb
   const tookMs = stage.nowMs() - returnedMs
   say(`  ${lost.name} runs its global unit ${paint.good(`${formatSeconds(tookMs)} s`)} later; www@1 stays.`)
   // The machine's states from before its loss are listed until its agent has replaced them.
-  const isCurrent = (list: string): boolean =>
+  const isCurrent = ({ stdout: list }: CommandResult): boolean =>
     list.match(/^monitor\.service.*\sactive\s/gm)?.length === stage.machines.length &&
     list.match(/^www@/gm)?.length === 2
   await type('fleetctl list-units', { on: lost, isReady: isCurrent })
-  return moveMs
-}
-
-function sayTimings<M extends DemoMachine>(
-  { stage, paint, say, heading }: Telling<M>,
-  startMs: number,
-  moveMs: number | undefined,
-): void {
-  const start = 'start requested → unit active'
-  const move = `${stage.words.timingLabel} → active elsewhere`
-  const width = Math.max(start.length, move.length) + 4
-  heading('Timings')
-  say()
-  say(`  ${start.padEnd(width)}${paint.good(`${formatSeconds(startMs, 2)} s`)}   (aim: under ${aims.startMs / 1000} s)`)
-  say(
-    moveMs === undefined
-      ? `  ${move.padEnd(width)}see it happen: npm start -- --exit`
-      : `  ${move.padEnd(width)}${paint.good(`${formatSeconds(moveMs)} s`)}    (aim: under ${aims.moveMs / 1000} s)`,
-  )
 }
 
 function typist<M extends DemoMachine>(
@@ -181,7 +158,7 @@ function typist<M extends DemoMachine>(
     io.stdout.write(`\n  ${paint.dim(`${on.name} $`)} ${command}\n`)
     const result = await until(() => stage.shell(command, on), {
       what: `the answer to "${command}"`,
-      is: ({ code, stdout }) => code !== 0 || isReady(stdout),
+      is: isReady,
       signal,
     })
     signal.throwIfAborted()

@@ -70,7 +70,7 @@ function labStage(lab: Lab, signal: AbortSignal): DemoCluster<LabMachine> {
         signal,
       })
     },
-    words: { lost: (name) => `Power cut on ${name}`, timingLabel: 'power cut', event: 'the power cut' },
+    words: { lost: (name) => `Power cut on ${name}`, event: 'the power cut' },
   }
 }
 
@@ -81,7 +81,7 @@ The cluster stays up until Ctrl-C. In another terminal:
   export CLUSTER_LAB_NAME=${lab}
   npm run lab -- exec m1 -- fleetctl status shop/
   npm run lab -- exec m2 -- fleetctl list-units
-  npm run lab -- exec m1 -- fleetctl why gpu.service
+  npm run lab -- exec m1 -- fleetctl why www@1
   npm run lab -- kill m3        pull a plug; then list-units again (also: freeze, cut, reboot)
   npm run lab -- shell m1       a shell; the units are in /root/examples
 

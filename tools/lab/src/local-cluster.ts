@@ -181,7 +181,9 @@ export function restartMachine(
   if (markedProcesses(machineMark(machine)).length > 0) {
     throw new LabError('lab/already-up', `${machine.name} is up`, { hint: 'lose it first' })
   }
-  rmSync(machine.processFolder, { recursive: true, force: true })
+  // `var` has the units' state directories, which a reboot keeps.
+  for (const name of readdirSync(machine.processFolder).filter((each) => each !== 'var'))
+    rmSync(join(machine.processFolder, name), { recursive: true, force: true })
   removeProcessSecrets(machine.processFolder)
   return startMachine(cluster, machine, programs, variables)
 }

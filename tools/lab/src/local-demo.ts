@@ -89,7 +89,6 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
     },
     words: {
       lost: (name) => `kill -9 of ${name}, its fleetd and every process of its units`,
-      timingLabel: 'machine lost',
       event: 'the loss',
     },
   }
@@ -105,7 +104,7 @@ The cluster stays up until Ctrl-C. In another terminal:
   echo 'Shop 3' > shop/page.txt && fleetctl apply shop/
   fleetctl events shop/
   fleetctl journal --follow hello.service
-  fleetctl why gpu.service
+  fleetctl exec www@1 -- env
   machine lose node3            kill -9 of its fleetd and its units; then list-units again
   machine return node3          starts it again
 

@@ -56,7 +56,7 @@ it('deploys, updates, rolls back, loses a machine and gets it back; nothing is l
     /== kill -9 of node[123], its fleetd and every process of its units; www@1 was there/,
     /node[123] runs www@1 now, \d+\.\d s after the loss/,
     /node[123] runs its global unit \d+\.\d s later; www@1 stays/,
-    /machine lost → active elsewhere/,
+    /== The cluster is healthy/,
   ]) {
     expect(stdout).toMatch(line)
   }
