@@ -3,9 +3,10 @@
  * majority of them works. Make a `Raft` for each member, give it ticks, messages and proposals, and do what `ready` says.
  * @packageDocumentation
  */
+export type { Random } from '@cluster/prelude'
 export type { Configuration, ConfigurationChange, MemberChange } from './configuration.ts'
 export type { Entry, HardState, MemberId } from './entry.ts'
-export { RaftError, type RaftErrorCode } from './errors.ts'
+export { isRaftError, type RaftError, type RaftErrorCode } from './errors.ts'
 export type { InstallSnapshot, Message } from './message.ts'
 export type { ProposalRefusalReason, ProposalResult } from './proposal.ts'
 export { Raft, type RaftOptions, type RaftStatus } from './raft.ts'

@@ -4,8 +4,10 @@
  *
  * @see Raft dissertation (Ongaro 2014); docs/rules/raft.md §1 to §7
  */
+
 import type { Random } from '@cluster/prelude'
-import { assert } from '@cluster/prelude'
+import { assert } from '@cluster/prelude/internal'
+import { rules } from './arguments.ts'
 import {
   type Configuration,
   type ConfigurationChange,
@@ -14,6 +16,7 @@ import {
   encodeChange,
 } from './configuration.ts'
 import { type Entry, emptyEntryData, type HardState, type MemberId } from './entry.ts'
+import { validate } from './errors.ts'
 import { LeaderState } from './leadership.ts'
 import { ProgressTracker } from './members.ts'
 import type {
@@ -110,10 +113,13 @@ export class Raft {
   #ownVoteNumber = 0
 
   /**
+   * @throws RaftError raft/invalid-argument, as every method does for a wrong argument
    * @throws RaftError raft/invalid-settings
    * @throws RaftError raft/damaged-log
    */
-  constructor({ id, random, snapshot = noSnapshot, hardState, entries = [], applied, ...chosen }: RaftOptions) {
+  constructor(options: RaftOptions) {
+    validate.members('options', options, rules.options)
+    const { id, random, snapshot = noSnapshot, hardState, entries = [], applied, ...chosen } = options
     this.id = id
     this.#random = random
     this.#settings = applyRaftDefaults(chosen)
@@ -189,6 +195,8 @@ export class Raft {
 
   /** Processes a message from another member. */
   step(message: Message): void {
+    // The rule is evaluated only for a suspect value, because this method runs for every message.
+    if (message?.type === undefined) validate.argument('message', message, rules.message)
     if (message.to !== this.id) {
       this.#misdirected += 1
       return
@@ -214,11 +222,13 @@ export class Raft {
    * @param data opaque; the caller must not modify it afterwards
    */
   propose(data: Uint8Array): ProposalResult {
+    validate.argument('data', data, rules.data)
     return this.#offer('command', data)
   }
 
   /** Proposes a membership change. If the leader refuses it as invalid, an empty entry is appended instead. */
   proposeChange(change: ConfigurationChange): ProposalResult {
+    validate.members('change', change, rules.change)
     return this.#offer('configuration', encodeChange(change))
   }
 
@@ -257,6 +267,7 @@ export class Raft {
 
   /** Transfers leadership to a voter, if it responds in time. Proposals are refused meanwhile. Dissertation §3.10 */
   transferLeadership(target: MemberId): void {
+    validate.argument('target', target, rules.id)
     const { leader } = this.#role
     if (this.#leadership !== undefined) this.#leadership.transferTo(target)
     else if (leader !== undefined) {
@@ -278,11 +289,13 @@ export class Raft {
 
   /** Reports that a message to `member` could not be sent. */
   unreachable(member: MemberId): void {
+    validate.argument('member', member, rules.id)
     this.#leadership?.unreachable(member)
   }
 
   /** Reports that a snapshot transfer has succeeded or failed. The next heartbeat finds out what the member has. */
   snapshotEnded(member: MemberId): void {
+    validate.argument('member', member, rules.id)
     this.#leadership?.snapshotEnded(member)
   }
 
@@ -638,7 +651,9 @@ export class Raft {
   }
 
   /** Everything in this `Ready` is done: durable, sent and applied. Short for `persisted` and `applied`. */
-  advance({ number, committed }: Ready): void {
+  advance(ready: Ready): void {
+    validate.argument('ready', ready, rules.ready)
+    const { number, committed } = ready
     this.persisted(number)
     const last = committed[committed.length - 1]
     if (last !== undefined) this.applied(last.index)
@@ -649,6 +664,7 @@ export class Raft {
    * machine must have installed it.
    */
   persisted(number: number): void {
+    validate.argument('number', number, rules.index)
     assert(number <= this.#readyNumber, 'what is durable was handed out')
     this.#log.persisted(number, this.#ticks)
     if (this.#installing !== undefined && this.#installing.readyNumber > 0 && number >= this.#installing.readyNumber) {
@@ -661,6 +677,7 @@ export class Raft {
 
   /** Reports that the state machine has applied all entries up to `index`. Membership changes take effect here. */
   applied(index: number): void {
+    validate.argument('index', index, rules.index)
     for (let at = this.#log.applied + 1; at <= index; at += 1) this.#applyMembershipChange(at)
     this.#log.appliedTo(index)
     this.#leadership?.autoLeaveJoint()
@@ -689,6 +706,8 @@ export class Raft {
    * @param data the state, or the name of a file that holds it
    */
   snapshotAt(index: number, data: Uint8Array): Snapshot {
+    validate.argument('index', index, rules.index)
+    validate.argument('data', data, rules.data)
     const term = this.#log.termAt(index)
     // Use the configuration as of that entry, not the latest one (docs/rules/raft.md §6.7).
     const configuration = this.#members.configurationAt(index)
@@ -702,7 +721,8 @@ export class Raft {
    *
    * @param upTo at most the snapshot's index; a lower value keeps entries for slightly slow followers
    */
-  compact(snapshot: Snapshot, upTo: number = snapshot.index): void {
+  compact(snapshot: Snapshot, upTo: number = snapshot?.index): void {
+    validate.argument('snapshot', snapshot, rules.snapshot)
     assert(upTo <= snapshot.index && snapshot.index <= this.#log.applied, 'only what is in the snapshot is forgotten')
     if (snapshot.index < this.#log.snapshot.index) return
     this.#members.compact(snapshot)

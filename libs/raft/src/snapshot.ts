@@ -1,6 +1,8 @@
 /** The state machine as of one entry, in place of the log up to there. Dissertation §5 */
+import { rules } from './arguments.ts'
 import { type Configuration, emptyConfiguration } from './configuration.ts'
 import { emptyEntryData, type MemberId } from './entry.ts'
+import { validate } from './errors.ts'
 
 /** The state of the application as of one log entry. It replaces the entries up to `index`. */
 export type Snapshot = {
@@ -21,13 +23,13 @@ export type Snapshot = {
  * always receives this snapshot or a later one.
  *
  * @param data the state machine before the first command
+ * @throws RaftError `raft/invalid-argument`
  */
-export const firstSnapshot = (voters: readonly MemberId[], data: Uint8Array = emptyEntryData): Snapshot => ({
-  index: 1,
-  term: 1,
-  configuration: { ...emptyConfiguration, voters: [...new Set(voters)].sort() },
-  data,
-})
+export function firstSnapshot(voters: readonly MemberId[], data: Uint8Array = emptyEntryData): Snapshot {
+  validate.argument('voters', voters, rules.ids)
+  validate.argument('data', data, rules.data)
+  return { index: 1, term: 1, configuration: { ...emptyConfiguration, voters: [...new Set(voters)].sort() }, data }
+}
 
 /** The snapshot of a member that has never been part of a cluster. */
 export const noSnapshot: Snapshot = { index: 0, term: 0, configuration: emptyConfiguration, data: emptyEntryData }

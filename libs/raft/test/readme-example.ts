@@ -1,4 +1,4 @@
-import { firstSnapshot, Raft } from '@cluster/raft'
+import { firstSnapshot, isRaftError, Raft } from '@cluster/raft'
 
 // Three members in one process. Each has a Raft, and a counter that all of them keep in step.
 const names = ['ann', 'ben', 'cleo']
@@ -32,3 +32,9 @@ while (!members.some(({ raft }) => raft.status.role.kind === 'leader')) {
 for (const { raft } of members) raft.propose(new Uint8Array([5]))
 settle()
 console.log(members.map(({ raft, count }) => `${raft.id} ${count}`).join(', '))
+
+try {
+  new Raft({ id: 'dave', random: { next: Math.random }, electionTicks: 2 })
+} catch (error) {
+  if (isRaftError(error)) console.log(error.code)
+}
