@@ -1,9 +1,11 @@
-import { ClusterError } from '@cluster/prelude'
+import { ClusterError, isClusterError } from '@cluster/prelude'
 import type { ProposalFailure } from './replica.ts'
 import type { MemberRejectionReason } from './transport/peers.ts'
 
-/** The error codes of a member. Errors of its log keep the codes of `@cluster/wal`. */
+/** The error codes of a member. Errors of its directory have codes that begin with `wal/`, those of its port with `http/`. */
 export type ReplicaErrorCode =
+  /** An argument is missing, unknown or has the wrong type; the message names it. */
+  | 'replica/invalid-argument'
   /** This replica has run before, and its data directory is empty or outdated. */
   | 'replica/lost-log'
   /** This member founded a new cluster on an empty disk, while the cluster that it belonged to still runs. */
@@ -37,6 +39,12 @@ export type ReplicaErrorCode =
 export class ReplicaError extends ClusterError<ReplicaErrorCode> {
   override readonly name = 'ReplicaError'
 }
+
+/** Whether `error` is one that a member throws: a `ReplicaError`, or an error of its directory (`wal/`) or port (`http/`). */
+export const isReplicaError = (
+  error: unknown,
+): error is ClusterError<ReplicaErrorCode | `wal/${string}` | `http/${string}`> =>
+  isClusterError(error) && /^(replica|wal|http)\//.test(error.code)
 
 const mayBeApplied = 'it may still be applied: check that a majority of the members runs, and look before you try again'
 

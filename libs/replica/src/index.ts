@@ -4,11 +4,12 @@
  * @packageDocumentation
  */
 
+export type { Logger, Meter } from '@cluster/prelude'
 export type { SnapshotLimits } from './apply/replica-options.ts'
 export type { ClusterSettings } from './cluster-settings.ts'
 export type { FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 export type { ElectionTiming } from './consensus/timing.ts'
-export { NotCommitted, ReplicaError, type ReplicaErrorCode } from './errors.ts'
+export { isReplicaError, NotCommitted, type ReplicaError, type ReplicaErrorCode } from './errors.ts'
 export { type OpenReplicaOptions, openReplica, type Replica } from './open-replica.ts'
 export type { MembershipChangeOptions, NetworkMetrics, ProposalFailure, ReplicaStatus } from './replica.ts'
 export type { CommandIndexAndTime, ExpiryHooks, HashableState, StateMachine } from './state-machine.ts'

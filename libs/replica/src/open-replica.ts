@@ -1,19 +1,13 @@
 /** Starts a whole member: opens its directory and its port, starts the threads, and catches up with the cluster. */
 
 import { existsSync } from 'node:fs'
-import {
-  assert,
-  createHandle,
-  type Handle,
-  type Logger,
-  type Meter,
-  silentLogger,
-  silentMeter,
-  systemClock,
-} from '@cluster/prelude'
+import { createHandle, type Handle, type Logger, type Meter, silentLogger, silentMeter } from '@cluster/prelude'
+import { assert, argumentRules as is } from '@cluster/prelude/internal'
+import { systemClock } from '@cluster/prelude/system'
 import { openSnapshots } from '@cluster/wal'
 import { startReplica } from './apply/replica-loop.ts'
 import { applySnapshotLimitDefaults, type RunningReplica, type SnapshotLimits } from './apply/replica-options.ts'
+import { validate, validateOpenOptions } from './arguments.ts'
 import {
   type ClusterSettings,
   checkNewMember,
@@ -102,11 +96,13 @@ export interface Replica<Command, Outcome> extends Handle<[graceMs?: number]> {
 /**
  * Resolves when a majority runs, and the state machine has everything that was committed before.
  *
- * @throws ReplicaError; WalError for the directory; HttpError for the port. Then everything is closed again.
+ * @throws ReplicaError, such as `replica/invalid-argument` and `replica/invalid-member`; `wal/…` for the directory;
+ *   `http/…` for the port. `isReplicaError` recognises all of them. Everything is closed again after an error.
  */
 export async function openReplica<Command, Outcome>(
   options: OpenReplicaOptions<Command, Outcome>,
 ): Promise<Replica<Command, Outcome>> {
+  validateOpenOptions(options)
   const codec: Codec<Command> = options.codec ?? jsonCodec
   const place = resolveClusterSettings(options)
   const state = wrapWithMemberList(options.machine, codec)
@@ -138,12 +134,15 @@ export async function openReplica<Command, Outcome>(
     get members() {
       return state.members()
     },
-    addMember: async ({ id, url }) => {
+    addMember: async (member) => {
+      validate.members('member', member, { id: is.string, url: is.string })
+      const { id, url } = member
       await catchUp()
       checkNewMember({ id, url }, state.members(), options.tls)
       await running.changeMembers({ kind: 'add', id, peerUrls: [url] })
     },
     removeMember: async (id, changeOptions) => {
+      validate.argument('id', id, is.string)
       await catchUp()
       await running.changeMembers({ kind: 'remove', id }, changeOptions)
     },

@@ -1,5 +1,5 @@
 import { text } from 'node:stream/consumers'
-import { openReplica } from '@cluster/replica'
+import { isReplicaError, openReplica } from '@cluster/replica'
 
 // Three members in one program. Usually each has a machine of its own.
 const { PORT = '7380' } = process.env
@@ -38,3 +38,9 @@ await Promise.all([b.replica.close(), c.replica.close()])
 const again = await Promise.all([openCounter('a'), openCounter('b')])
 console.log('after a restart, a reads:', again[0].counter.total)
 await Promise.all(again.map(({ replica }) => replica.close()))
+
+try {
+  await openCounter('d')
+} catch (error) {
+  if (isReplicaError(error)) console.log(error.code)
+}

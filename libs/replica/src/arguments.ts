@@ -1,0 +1,41 @@
+/** Validates the arguments of `openReplica` and of a replica's methods. */
+import { type ArgumentRule, createArgumentChecker, argumentRules as is } from '@cluster/prelude/internal'
+import { ReplicaError } from './errors.ts'
+import type { OpenReplicaOptions } from './open-replica.ts'
+
+export const validate = createArgumentChecker((message) => new ReplicaError('replica/invalid-argument', message))
+
+const flag = is.optional({ expected: 'true or false', test: (value) => typeof value === 'boolean' })
+const callback = is.optional(is.function)
+const settings = is.optional(is.object)
+
+const openRules = {
+  id: is.string,
+  members: { ...is.object, expected: "the URL of each member by its ID: { a: 'http://127.0.0.1:7380' }" },
+  directory: is.string,
+  machine: is.object,
+  joins: is.optional(is.string),
+  listen: is.optional(is.having("{ kind: 'tcp', host, port }", 'kind')),
+  tls: settings,
+  trustsNetwork: flag,
+  codec: is.optional(is.having('{ encode, decode }', 'encode', 'decode')),
+  isForcedNewCluster: flag,
+  signal: is.optional(is.signal),
+  timing: settings,
+  proposalTimeoutMs: is.optional(is.positive),
+  snapshots: settings,
+  segmentSizeBytes: is.optional(is.integer(1)),
+  workerFile: is.optional(is.either(is.string, is.having('a URL', 'href'))),
+  log: is.optional(is.having('{ debug, info, warn, error }', 'debug', 'info', 'warn', 'error')),
+  meter: settings,
+  onApplied: callback,
+  onLeaderChange: callback,
+  onFatal: callback,
+} satisfies Record<keyof OpenReplicaOptions<unknown, unknown>, ArgumentRule>
+
+/** @throws ReplicaError `replica/invalid-argument` */
+export function validateOpenOptions<Command, Outcome>(options: OpenReplicaOptions<Command, Outcome>): void {
+  validate.options('options', options, openRules)
+  const methods = { apply: is.function, snapshot: is.function, restore: is.function }
+  validate.members('options.machine', options.machine, methods)
+}
