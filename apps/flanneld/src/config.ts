@@ -1,8 +1,8 @@
 /** Validates flags and environment variables (ranges: docs/rules/flannel.md §9) and builds the configuration. Pure. */
 
 import { flagName } from '@cluster/cli'
-import { formatIp4, type Ip4, parseIp4 } from '@cluster/subnet'
-import { findSourceNetworkProblem } from '@cluster/subnet/internal'
+import { type Ip4, parseIp4 } from '@cluster/subnet'
+import { findSourceNetworkProblem, formatIp4 } from '@cluster/subnet/internal'
 import { usageError } from './errors.ts'
 import type { daemonFlags } from './flag-table.ts'
 import type { FlanneldFlagValues } from './flags.ts'

@@ -6,7 +6,7 @@ import type { ExternalInterfaceFinder } from '@cluster/flannel'
 import { findExternalInterface, LinuxNetError } from '@cluster/linux-net'
 import type { Logger } from '@cluster/prelude'
 import { ipAddressScope, systemClock } from '@cluster/prelude'
-import { formatIp4 } from '@cluster/subnet'
+import { formatIp4 } from '@cluster/subnet/internal'
 import { readJoinedAddress } from '@cluster/trust'
 import type { FlanneldConfig } from './config.ts'
 

@@ -13,5 +13,7 @@ export {
   isKeyUnderPrefix,
   toWellFormed,
 } from './key.ts'
+export { isTransient } from './lock-key.ts'
 export { createMirror } from './mirror.ts'
+export { createPollingAbortController, forwardAbort } from './polling-signal.ts'
 export { createStoreOutageLog, type StoreOutageLog } from './store-log.ts'

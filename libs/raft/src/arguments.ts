@@ -1,5 +1,5 @@
 /** What the arguments of the public functions must be. Messages and batches are checked for their type only. */
-import { argumentRules as is } from '@cluster/prelude/internal'
+import { argumentRules as is } from '@cluster/prelude'
 
 const snapshot = is.having('a snapshot, such as firstSnapshot(ids)', 'index', 'term', 'configuration', 'data')
 

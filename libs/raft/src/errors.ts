@@ -1,5 +1,4 @@
-import { ClusterError, isClusterError } from '@cluster/prelude'
-import { createArgumentChecker } from '@cluster/prelude/internal'
+import { ClusterError, createArgumentChecker, isClusterError } from '@cluster/prelude'
 
 /** The codes of `RaftError`. */
 export type RaftErrorCode =

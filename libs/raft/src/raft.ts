@@ -6,7 +6,7 @@
  */
 
 import type { Random } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert } from '@cluster/prelude'
 import { rules } from './arguments.ts'
 import {
   type Configuration,

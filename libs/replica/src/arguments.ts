@@ -1,5 +1,5 @@
 /** Validates the arguments of `openReplica` and of a replica's methods. */
-import { type ArgumentRule, createArgumentChecker, argumentRules as is } from '@cluster/prelude/internal'
+import { type ArgumentRule, createArgumentChecker, argumentRules as is } from '@cluster/prelude'
 import { ReplicaError } from './errors.ts'
 import type { OpenReplicaOptions } from './open-replica.ts'
 

@@ -1,9 +1,17 @@
 /** Starts a whole member: opens its directory and its port, starts the threads, and catches up with the cluster. */
 
 import { existsSync } from 'node:fs'
-import { createHandle, type Handle, type Logger, type Meter, silentLogger, silentMeter } from '@cluster/prelude'
-import { assert, argumentRules as is } from '@cluster/prelude/internal'
-import { systemClock } from '@cluster/prelude/system'
+import {
+  assert,
+  createHandle,
+  type Handle,
+  argumentRules as is,
+  type Logger,
+  type Meter,
+  silentLogger,
+  silentMeter,
+  systemClock,
+} from '@cluster/prelude'
 import { openSnapshots } from '@cluster/wal'
 import { startReplica } from './apply/replica-loop.ts'
 import { applySnapshotLimitDefaults, type RunningReplica, type SnapshotLimits } from './apply/replica-options.ts'

@@ -1,9 +1,10 @@
 /**
  * Deterministic subnet allocation for named hosts, such as VPN sites, without a store. For machines that coordinate
- * through a store, see `beginAllocation`.
+ * through a store, see `acquireSubnet`.
  */
 
-import { SubnetError } from './errors.ts'
+import { argumentRules as is } from '@cluster/prelude'
+import { SubnetError, validate } from './errors.ts'
 import { lowestFreeSubnets } from './free-subnets.ts'
 import { formatIp4, formatIp6, type Net4, type Net6, parseNet4, parseNet6, toIp4, toIp6 } from './ip-net.ts'
 
@@ -14,7 +15,8 @@ import { formatIp4, formatIp6, type Net4, type Net6, parseNet4, parseNet6, toIp4
  * @param taken earlier allocations by name. They are kept even if the host is not in `names`; delete an entry to free
  *   it
  * @returns all subnets by name, with those of `taken` first; pass it as `taken` next time
- * @throws SubnetError `subnet/out-of-subnets`; `subnet/bad-network` for an invalid network or length
+ * @throws SubnetError `subnet/out-of-subnets`; `subnet/bad-network` for an invalid network or length;
+ *   `subnet/invalid-argument`
  * @example allocateSubnets('10.8.0.0/16', 28, ['lyon', 'oslo']) // { lyon: '10.8.0.0/28', oslo: '10.8.0.16/28' }
  */
 export function allocateSubnets(
@@ -23,6 +25,10 @@ export function allocateSubnets(
   names: readonly string[],
   taken: Readonly<Record<string, string>> = {},
 ): Record<string, string> {
+  validate.argument('network', network, is.string)
+  validate.argument('length', length, { expected: 'a prefix length', test: (value) => typeof value === 'number' })
+  validate.argument('names', names, is.arrayOf(is.string))
+  validate.argument('taken', taken, subnetsByName)
   const whole = parseNetwork(network)
   const bits = bitsOf(whole)
   if (!Number.isInteger(length) || length > bits || length < whole.length) {
@@ -49,6 +55,12 @@ export function allocateSubnets(
   const textOf = (ip: bigint): string =>
     `${bits === 32 ? formatIp4(toIp4(Number(ip))) : formatIp6(toIp6(ip))}/${length}`
   return { ...taken, ...Object.fromEntries(wanting.map((name, at) => [name, textOf(free[at] ?? 0n)])) }
+}
+
+const subnetsByName = {
+  expected: 'an earlier result: an object with a subnet for each name',
+  test: (value: unknown) =>
+    is.object.test(value) && !(value instanceof Map) && Object.values(Object(value)).every(is.string.test),
 }
 
 const bitsOf = ({ ip }: Net4 | Net6): 32 | 128 => (typeof ip === 'number' ? 32 : 128)

@@ -7,10 +7,11 @@
  * succeed. The machine with the newer lease then gives way.
  */
 
-import { backoffMs, type Random } from '@cluster/prelude'
+import { backoffMs, argumentRules as is, type Random } from '@cluster/prelude'
 import { match } from 'ts-pattern'
-import type { AllocationErrorCode } from './errors.ts'
+import { type AllocationErrorCode, validate } from './errors.ts'
 import type { SubnetCandidate } from './free-subnets.ts'
+import { parsedIp4 } from './ip-net.ts'
 import { describeSubnet, leaseTtlSeconds, type Subnet } from './lease.ts'
 import {
   type AllocationPlan,
@@ -111,26 +112,50 @@ export type AllocationState<Listed extends ListedLease = ListedLease> = {
   readonly lost: readonly string[]
 }
 
-/** Starts an allocation. The first step is `list`. */
+/**
+ * Starts an allocation. The first step is `list`.
+ * @throws SubnetError `subnet/invalid-argument`
+ */
 export function beginAllocation<Listed extends ListedLease>(
   applicant: SubnetRequest,
   policy = defaultAllocationPolicy,
 ): AllocationState<Listed> {
+  validate.members('applicant', applicant, {
+    config: is.having('the `config` of parseNetworkConfig', 'network', 'subnetLength'),
+    publicIp: parsedIp4,
+  })
   return { step: { kind: 'list' }, applicant, policy, following: [], obsolete: [], attempts: 0, lost: [] }
 }
 
-/** Whether the allocation has ended, with a subnet or with an error. */
-export const isAllocationFinished = ({ step }: AllocationState): boolean =>
-  step.kind === 'acquired' || step.kind === 'failed'
+const allocationRule = is.having('the result of beginAllocation or continueAllocation', 'step', 'policy')
+const answerRules = { kind: is.oneOf(['listed', 'done', 'conflict', 'no-answer']) }
 
-/** Advances an allocation with the result of its current step. A finished allocation is returned unchanged. */
+/**
+ * Whether the allocation has ended. If so, its `step` is narrowed to `acquired` or `failed`.
+ * @throws SubnetError `subnet/invalid-argument`
+ */
+export function isAllocationFinished<State extends AllocationState>(
+  allocation: State,
+): allocation is State & { readonly step: { readonly kind: 'acquired' | 'failed' } } {
+  validate.argument('allocation', allocation, allocationRule)
+  return allocation.step.kind === 'acquired' || allocation.step.kind === 'failed'
+}
+
+/**
+ * Advances an allocation with the result of its current step. A finished allocation is returned unchanged.
+ * @param random picks the subnet and the delays: `{ next: Math.random }`, or a seeded source
+ * @throws SubnetError `subnet/invalid-argument`
+ */
 export function continueAllocation<Listed extends ListedLease>(
   allocation: AllocationState<Listed>,
   answer: AllocationStepResult<Listed>,
   random: Random,
 ): AllocationState<Listed> {
-  const { step, policy, unconfirmed, lost } = allocation
   if (isAllocationFinished(allocation)) return allocation
+  validate.members('answer', answer, answerRules)
+  if (answer.kind === 'listed') validate.members('answer.listing', answer.listing, { leases: is.arrayOf(is.object) })
+  validate.argument('random', random, is.having('{ next: Math.random }', 'next'))
+  const { step, policy, unconfirmed, lost } = allocation
   return match({ step, answer })
     .returnType<AllocationState<Listed>>()
     .with({ answer: { kind: 'no-answer' } }, ({ answer: { text } }) => afterNoAnswer(allocation, text, random))

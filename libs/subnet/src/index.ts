@@ -1,12 +1,13 @@
 /**
- * Which machine owns which subnet? `allocateSubnets` decides for a list of named hosts. The rest is for machines that
- * coordinate through a store in flannel's format: network configuration, leases, allocation, renewal, the subnet file
- * and container options. Pure functions.
+ * A subnet for each host. `acquireSubnet` leases one from a shared store, in flannel's format. `allocateSubnets` divides a
+ * network among a list of hosts. `beginAllocation` gives the decisions of `acquireSubnet` as pure steps.
  * @packageDocumentation
  */
 
-export type { AllocationPolicy } from './allocate.ts'
+export type { Kv } from '@cluster/kv'
+export type { Clock, JsonValue, Random, Result } from '@cluster/prelude'
 export {
+  type AllocationPolicy,
   type AllocationState,
   type AllocationStep,
   type AllocationStepResult,
@@ -15,49 +16,31 @@ export {
   isAllocationFinished,
 } from './allocate.ts'
 export { allocateSubnets } from './allocate-subnets.ts'
-export { parseBackendOptions, type UdpOptions, type VxlanOptions } from './backend-options.ts'
 export type { ConfigProblem } from './config-fields.ts'
-export {
-  podmanCreateArguments,
-  renderDockerOptions,
-  renderNspawnFiles,
-  renderPodmanDefaultNetwork,
-} from './container-options.ts'
-export { type AllocationErrorCode, SubnetError, type SubnetErrorCode } from './errors.ts'
-export {
-  formatIp4,
-  formatIp6,
-  formatNet4,
-  formatNet6,
-  type Ip4,
-  type Ip6,
-  type Net4,
-  type Net6,
-  parseIp4,
-  parseIp6,
-  parseNet4,
-  parseNet6,
-} from './ip-net.ts'
-export type { InvalidLeaseReason } from './lease.ts'
+export { type AllocationErrorCode, isSubnetError, type SubnetError, type SubnetErrorCode } from './errors.ts'
+export { type Ip4, type Ip6, type Net4, type Net6, parseIp4 } from './ip-net.ts'
 export {
   encodeLeaseAttributes,
+  type InvalidLeaseReason,
   type Lease,
   type LeaseAttributes,
   type ParsedLease,
-  parseLeaseAttributes,
-  parseSubnetKey,
   readLease,
   type Subnet,
-  subnetKey,
 } from './lease.ts'
-export type { ConfigValidationProfile } from './network-config.ts'
-export { type NetworkConfig, parseNetworkConfig } from './network-config.ts'
 export {
-  type AllocationPlan,
-  type LeaseListing,
-  type ListedLease,
-  planAllocation,
-  type SubnetRequest,
-} from './plan-allocation.ts'
-export { leaseExpiryMs, renewalDelayMs } from './renewal.ts'
-export { parseSubnetEnv, renderSubnetEnv, type SubnetEnv } from './subnet-env.ts'
+  type ConfigValidationProfile,
+  type NetworkConfig,
+  type ParsedNetworkConfig,
+  parseNetworkConfig,
+} from './network-config.ts'
+export type { LeaseListing, ListedLease, SubnetRequest } from './plan-allocation.ts'
+export {
+  type AcquireSubnetOptions,
+  acquireSubnet,
+  type LeasedSubnet,
+  listSubnets,
+  type SubnetLease,
+} from './store/acquire-subnet.ts'
+export type { StoreOptions } from './store/store-call.ts'
+export { renderSubnetEnv, type SubnetEnv } from './subnet-env.ts'

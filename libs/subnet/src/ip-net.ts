@@ -3,7 +3,10 @@
  * octets up to 255 without leading zeros, IPv6 with `::` and a dotted tail, no zones; an IPv4-mapped IPv6 address is
  * the IPv4 address. Text is written as RFC 5952 says.
  */
+
 import type { Brand } from '@cluster/prelude'
+import { argumentRules as is } from '@cluster/prelude'
+import { validate } from './errors.ts'
 
 /** An IPv4 address as a number from 0 to 2^32 - 1, first octet highest. */
 export type Ip4 = Brand<number, 'Ip4'>
@@ -62,8 +65,15 @@ export const nets4Overlap = (one: Net4, other: Net4): boolean =>
 export const nets6Overlap = (one: Net6, other: Net6): boolean =>
   one.length <= other.length ? net6Contains(one, other.ip) : net6Contains(other, one.ip)
 
-/** The address of a dotted quad, or of an IPv4-mapped IPv6 address (`::ffff:10.3.5.0`); `undefined` for other text. */
+/** The rule for an argument of the type `Ip4`. */
+export const parsedIp4 = { ...is.integer(0), expected: 'the result of parseIp4' }
+
+/**
+ * The address of a dotted quad, or of an IPv4-mapped IPv6 address (`::ffff:10.3.5.0`); `undefined` for other text.
+ * @throws SubnetError `subnet/invalid-argument`
+ */
 export function parseIp4(text: string): Ip4 | undefined {
+  validate.argument('text', text, is.string)
   const dotted = parseDotted(text)
   if (dotted !== undefined || !text.includes(':')) return dotted
   const ip = parseIp6(text)

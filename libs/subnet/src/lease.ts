@@ -5,6 +5,8 @@
 
 import { isJsonObject, renderGoJson } from '@cluster/go-text'
 import type { JsonObject, JsonValue } from '@cluster/prelude'
+import { argumentRules as is } from '@cluster/prelude'
+import { validate } from './errors.ts'
 import {
   formatIp4,
   formatIp6,
@@ -16,6 +18,7 @@ import {
   type Net6,
   nets4Overlap,
   nets6Overlap,
+  parsedIp4,
   parseIp4,
   parseIp6,
   toNet4,
@@ -91,8 +94,12 @@ export const sameSubnet = (one: Subnet, other: Subnet): boolean => subnetKey(one
 export const describeSubnet = ({ v4, v6 }: Subnet): string =>
   [v4 && formatNet4(v4), v6 && formatNet6(v6)].filter((text) => text !== undefined).join(' and ')
 
-/** Encodes the value of a lease exactly as the original flannel does: same field order, same escapes. */
+/**
+ * Encodes the value of a lease exactly as the original flannel does: same field order, same escapes.
+ * @throws SubnetError `subnet/invalid-argument`
+ */
 export function encodeLeaseAttributes(attributes: LeaseAttributes): string {
+  validate.members('attributes', attributes, { publicIp: parsedIp4, backendType: is.string })
   const { publicIp, publicIpv6, backendType, backendData, backendV6Data } = attributes
   return renderGoJson({
     PublicIP: formatIp4(publicIp),
@@ -195,13 +202,19 @@ function keyFaultOf(key: string): { readonly fault: InvalidLeaseReason; readonly
     : { fault: 'prefix', reason: 'the key is no subnet: there is no such address, or no such length' }
 }
 
-/** Parses one entry below `PREFIX/subnets`. */
+const entryRules = { key: is.string, value: is.string }
+
+/**
+ * Parses one entry below `PREFIX/subnets`. An invalid key or value is a result, not an error.
+ * @throws SubnetError `subnet/invalid-argument`
+ */
 export function readLease(entry: {
   /** Without its path: `10.5.34.0-24`. */
   readonly key: string
   readonly value: string
   readonly ttlSeconds?: number | undefined
 }): ParsedLease {
+  validate.members('entry', entry, entryRules)
   const { key, value, ttlSeconds } = entry
   const subnet = parseSubnetKey(key)
   if (subnet === undefined) return { kind: 'junk', key, ...keyFaultOf(key) }

@@ -3,8 +3,9 @@
  * (docs/rules/flannel.md §2). A profile selects the rules of one release. The default profile validates as 0.17 does,
  * requires `Network`, and warns where 0.9 would differ.
  */
+
 import type { JsonObject } from '@cluster/prelude'
-import { err, ok, type Result } from '@cluster/prelude'
+import { err, argumentRules as is, ok, type Result } from '@cluster/prelude'
 import {
   type ConfigProblem,
   type FlannelVersionRules,
@@ -12,6 +13,7 @@ import {
   parseConfigFields,
   unknownFieldWarnings,
 } from './config-fields.ts'
+import { validate } from './errors.ts'
 import type { Ip4, Ip6, Net4, Net6 } from './ip-net.ts'
 import { validateIpv4Config, validateIpv6Config } from './network-rules.ts'
 
@@ -64,11 +66,14 @@ const profiles: Readonly<Record<ConfigValidationProfile, FlannelVersionRules>> =
 /**
  * Parses and validates a network configuration.
  * @param profile the rules to apply; default `ours`
+ * @throws SubnetError `subnet/invalid-argument`
  */
 export function parseNetworkConfig(
   text: string,
   profile: ConfigValidationProfile = 'ours',
 ): Result<ParsedNetworkConfig, ConfigProblem> {
+  validate.argument('text', text, is.string)
+  validate.argument('profile', profile, is.oneOf(Object.keys(profiles)))
   const reading = parseUnder(text, profiles[profile])
   if (profile !== 'ours') return reading.ok ? ok({ config: reading.value, warnings: [] }) : reading
   const original = parseUnder(text, profiles['v0.9.1'])

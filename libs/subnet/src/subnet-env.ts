@@ -2,7 +2,9 @@
  * Renders and parses the subnet file (`subnet.env`), in the original flannel's format (docs/rules/flannel.md §4).
  * Container runtimes read it, and the next run finds its previous subnet there.
  */
-import { err, ok, type Result } from '@cluster/prelude'
+
+import { err, argumentRules as is, ok, type Result } from '@cluster/prelude'
+import { validate } from './errors.ts'
 import {
   formatIp4,
   formatIp6,
@@ -29,8 +31,14 @@ export type SubnetEnv = {
   readonly ipMasq: boolean
 }
 
-/** The text of the file. Subnets are written with their first host address: `10.5.34.1/24`. */
-export function renderSubnetEnv({ network, subnet, ipv6Network, ipv6Subnet, mtu, ipMasq }: SubnetEnv): string {
+/**
+ * The text of flannel's subnet file. Subnets are written with their first host address: `10.5.34.1/24`.
+ * @throws SubnetError `subnet/invalid-argument`
+ */
+export function renderSubnetEnv(env: SubnetEnv): string {
+  const net = is.optional(is.having('a parsed network: { ip, length }', 'ip', 'length'))
+  validate.members('env', env, { network: net, subnet: net, ipv6Network: net, ipv6Subnet: net, mtu: is.integer(0) })
+  const { network, subnet, ipv6Network, ipv6Subnet, mtu, ipMasq } = env
   const lines = [
     ...(network === undefined ? [] : [`FLANNEL_NETWORK=${formatNet4(network)}`]),
     ...(subnet === undefined ? [] : [`FLANNEL_SUBNET=${gatewayIp4(subnet)}/${subnet.length}`]),

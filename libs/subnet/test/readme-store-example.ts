@@ -1,4 +1,3 @@
-import { seededRandom } from '@cluster/prelude'
 import {
   beginAllocation,
   continueAllocation,
@@ -15,11 +14,11 @@ const publicIp = parseIp4('192.0.2.7')
 if (!reading.ok || publicIp === undefined) throw new Error('bad configuration')
 const { config } = reading.value
 
-// A store in memory, with the lease of another machine. In a daemon: @cluster/kv, and each write on its condition.
+// A store in memory, with the lease of another machine. A real store must check the condition of each write.
 const store = new Map([['10.5.1.0-24', '{"PublicIP":"192.0.2.9","BackendType":"host-gw"}']])
 const own = { publicIp, backendType: 'vxlan', backendData: { VNI: 1, VtepMAC: '0a:58:0a:05:02:00' } }
 
-const random = seededRandom(5)
+const random = { next: () => 0.9 } // in a daemon: { next: Math.random }
 let allocation = beginAllocation({ config, publicIp })
 while (!isAllocationFinished(allocation)) {
   const { step } = allocation
@@ -35,7 +34,6 @@ while (!isAllocationFinished(allocation)) {
 }
 
 const { step } = allocation
-if (step.kind === 'acquired' && step.subnet.v4 !== undefined) {
-  console.log(step.how, step.key, store.get(step.key))
-  console.log(renderSubnetEnv({ network: config.network, subnet: step.subnet.v4, mtu: 1450, ipMasq: true }))
-}
+if (step.kind === 'failed') throw new Error(`${step.code}: ${step.message}`)
+console.log(step.how, step.key, store.get(step.key))
+console.log(renderSubnetEnv({ network: config.network, subnet: step.subnet.v4, mtu: 1450, ipMasq: true }))

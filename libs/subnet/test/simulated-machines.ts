@@ -13,15 +13,20 @@ import {
   encodeLeaseAttributes,
   type LeaseAttributes,
   type ListedLease,
-  leaseExpiryMs,
   type NetworkConfig,
   parseNetworkConfig,
   readLease,
-  renewalDelayMs,
   type Subnet,
   type SubnetRequest,
 } from '@cluster/subnet'
-import { describeSubnet, leaseTtlSeconds, subnetsOverlap, toIp4 } from '@cluster/subnet/internal'
+import {
+  describeSubnet,
+  leaseExpiryMs,
+  leaseTtlSeconds,
+  renewalDelayMs,
+  subnetsOverlap,
+  toIp4,
+} from '@cluster/subnet/internal'
 import { defaultAllocationPolicy } from '../src/allocate.ts'
 import { createLossyStore, createTimeline, type LossyStore, type StoredEntry, type Timeline } from './lossy-store.ts'
 

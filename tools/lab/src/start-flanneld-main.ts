@@ -19,8 +19,7 @@ import {
   readFlags,
 } from '@cluster/flanneld/parts'
 import { silentLogger } from '@cluster/prelude'
-import { subnetKey } from '@cluster/subnet'
-import { parsePreviousSubnet } from '@cluster/subnet/internal'
+import { parsePreviousSubnet, subnetKey } from '@cluster/subnet/internal'
 import { LabError } from './errors.ts'
 import { interruptionSignal, runInForeground } from './foreground-daemon.ts'
 import { quoted } from './local-cluster.ts'

@@ -12,15 +12,15 @@ import {
   stringFlag,
 } from '@cluster/cli'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
+import type { SubnetEnv } from '@cluster/subnet'
 import {
+  parseEnvFile,
   parseSubnetEnv,
   podmanCreateArguments,
   renderDockerOptions,
   renderNspawnFiles,
   renderPodmanDefaultNetwork,
-  type SubnetEnv,
-} from '@cluster/subnet'
-import { parseEnvFile } from '@cluster/subnet/internal'
+} from '@cluster/subnet/internal'
 import type { FlanneldCommandContext } from '../command.ts'
 import { FlanneldError } from '../errors.ts'
 import { subcommandFlags } from '../flag-table.ts'

@@ -3,7 +3,7 @@
  * lease, and writes the subnet file and filter rules. It then keeps the kernel in sync with all leases until it stops.
  */
 
-import { defaultNetworkPrefix } from '@cluster/subnet/internal'
+import { createKeyspace, defaultNetworkPrefix } from '@cluster/subnet/internal'
 import { parseStoredConfig } from './await-start.ts'
 import { FlannelError } from './errors.ts'
 import { createFlannelEvents } from './events.ts'
@@ -13,9 +13,8 @@ import { buildFlannelStatus } from './inspect/service-status.ts'
 import type { FlannelPhase, FlannelStatus } from './inspect/status.ts'
 import { type JoinNetworkResult, joinNetwork } from './join-network.ts'
 import { createLeaseService, type LeaseService, runLeaseService } from './lease-service.ts'
-import { acquireLease } from './leases/acquire-lease.ts'
-import { createKeyspace } from './leases/keyspace.ts'
 import { createNetworkWatchCache } from './leases/network-view.ts'
+import { acquireOwnLease } from './leases/own-lease.ts'
 import { Listeners } from './listeners.ts'
 import { buildLeaseAttributes } from './membership.ts'
 import { type FlannelOptions, withDefaultDependencies } from './options.ts'
@@ -82,7 +81,7 @@ export function createFlannel(given: FlannelOptions): Flannel {
       const attributes = buildLeaseAttributes(membership, external)
       const applicant = { config: membership.config, publicIp: attributes.publicIp, previous }
       const deadlineMs = settings.acquireDeadlineMs
-      const lease = await acquireLease({ ...membership, applicant, attributes, deadlineMs }, signal)
+      const lease = await acquireOwnLease({ ...membership, applicant, attributes, deadlineMs }, signal)
       if (lease === undefined) return 'stopped'
       phase = 'programming'
       await using current = await createLeaseService(membership, lease, external)

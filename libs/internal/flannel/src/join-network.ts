@@ -4,15 +4,16 @@
  */
 
 import { adoptedRoutes, routeProtocol } from '@cluster/net-state'
-import { formatNet4, type Subnet } from '@cluster/subnet'
+import type { Subnet } from '@cluster/subnet'
+import { formatNet4 } from '@cluster/subnet/internal'
 import { awaitExternalInterface, awaitNetworkConfig } from './await-start.ts'
 import { createBackend } from './backends/create-backend.ts'
 import { throwIfProblem } from './errors.ts'
 import type { ExternalInterface } from './external.ts'
 import type { FlannelPhase } from './inspect/status.ts'
+import { networkDeviceAlias } from './kernel/device-alias.ts'
 import { prepareVxlanDevice } from './kernel/prepare-device.ts'
 import { removeRoutesBlockingEtcd } from './kernel/unblock-store-routes.ts'
-import { networkDeviceAlias } from './leases/keyspace.ts'
 import {
   findStaleVxlanDevices,
   type JoinedNetworkContext,

@@ -5,6 +5,7 @@
 
 import type { OwnershipRules } from '@cluster/net-state'
 import { createHandle, createTrigger } from '@cluster/prelude'
+import type { HeldLease } from '@cluster/subnet/internal'
 import { openUdpTunnelSupervisor } from './backends/udp-tunnel-supervisor.ts'
 import { FlannelError, throwIfProblem } from './errors.ts'
 import type { ExternalInterface } from './external.ts'
@@ -12,8 +13,7 @@ import { createInterfaceTracker } from './interface-tracker.ts'
 import { desiredFilter } from './kernel/desired-filter.ts'
 import { createFirewallReconciler } from './kernel/filter-reconciler.ts'
 import { createKernelReconciler, type KernelReconciler } from './kernel/kernel-reconciler.ts'
-import type { HeldLease } from './leases/acquire-lease.ts'
-import { createLeaseRenewer } from './leases/hold-lease.ts'
+import { createOwnLeaseRenewer } from './leases/own-lease.ts'
 import { buildLeaseAttributes, type JoinedNetworkContext, kernelObjectOwnership } from './membership.ts'
 import { extractLocalTopology, findNetworkOverlap, type LeaseCheckContext } from './peers/evaluate-lease.ts'
 import { createPeerCache } from './peers/peer-cache.ts'
@@ -68,7 +68,7 @@ export async function createLeaseService(
     },
     beforeApply: updateFilter,
   })
-  const holder = createLeaseRenewer(membership, lease)
+  const holder = createOwnLeaseRenewer(membership, lease)
   const { masquerade } = settings
   let filter = desiredFilter(local(), [], settings)
   const filterChanged = createTrigger(membership.clock)

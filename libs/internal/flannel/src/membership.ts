@@ -1,13 +1,13 @@
 /** This machine's membership in a network: the kernel objects it owns and the attributes it publishes. Pure. */
 
-import type { NetworkState, OwnedDevice, OwnershipRules } from '@cluster/net-state'
 import { routeProtocol } from '@cluster/net-state'
-import { formatNet4, type LeaseAttributes, type NetworkConfig, parseIp4 } from '@cluster/subnet'
-import { toIp4 } from '@cluster/subnet/internal'
+import type { NetworkState, OwnedDevice, OwnershipRules } from '@cluster/net-state'
+import { type LeaseAttributes, type NetworkConfig, parseIp4 } from '@cluster/subnet'
+import { formatNet4, type Keyspace, toIp4 } from '@cluster/subnet/internal'
 import type { Backend } from './backends/backend.ts'
 import type { FlannelEvents } from './events.ts'
 import type { ExternalInterface } from './external.ts'
-import { type Keyspace, networkDeviceAlias } from './leases/keyspace.ts'
+import { networkDeviceAlias } from './kernel/device-alias.ts'
 import type { NetworkWatchCache } from './leases/network-view.ts'
 import type { FlannelDependencies } from './options.ts'
 import type { ResolvedFlannelConfig } from './settings.ts'

@@ -1,11 +1,11 @@
 /** Reads the previous run's subnet and network from the subnet file. */
 
-import type { NetworkState } from '@cluster/net-state'
 import { routeProtocol } from '@cluster/net-state'
-import { formatNet4, type Net4, parseNet4, type Subnet } from '@cluster/subnet'
-import { parseEnvFile, parsePreviousSubnet } from '@cluster/subnet/internal'
+import type { NetworkState } from '@cluster/net-state'
+import type { Net4, Subnet } from '@cluster/subnet'
+import { formatNet4, parseEnvFile, parseNet4, parsePreviousSubnet } from '@cluster/subnet/internal'
 import { FlannelError } from './errors.ts'
-import { networkDeviceAlias } from './leases/keyspace.ts'
+import { networkDeviceAlias } from './kernel/device-alias.ts'
 import type { OverlayDeps } from './membership.ts'
 import type { SubnetFile } from './subnet-file.ts'
 

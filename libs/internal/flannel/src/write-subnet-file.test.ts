@@ -1,4 +1,4 @@
-import { parseNet4 } from '@cluster/subnet'
+import { parseNet4 } from '@cluster/subnet/internal'
 import { expect, it } from 'vitest'
 import { createMemorySubnetFile } from './subnet-file.ts'
 import { createSubnetFileWriter } from './write-subnet-file.ts'

@@ -1,5 +1,7 @@
 /** Writes the subnet file for programs that start containers, if its text has changed. */
-import { formatNet4, type Net4, renderSubnetEnv } from '@cluster/subnet'
+
+import { type Net4, renderSubnetEnv } from '@cluster/subnet'
+import { formatNet4 } from '@cluster/subnet/internal'
 import type { FlannelEvents } from './events.ts'
 import type { SubnetFile } from './subnet-file.ts'
 

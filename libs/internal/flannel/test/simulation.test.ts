@@ -1,7 +1,6 @@
 /** Many machines, a store that is cut off, slow or loses keys, machines that restart: one seed reproduces everything. */
 import { seededRandom } from '@cluster/prelude'
-import { parseNet4 } from '@cluster/subnet'
-import { nets4Overlap } from '@cluster/subnet/internal'
+import { nets4Overlap, parseNet4 } from '@cluster/subnet/internal'
 import { createModelKernel } from '@cluster/testing/model-kernel'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'

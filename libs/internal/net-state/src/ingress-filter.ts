@@ -6,8 +6,9 @@
  * A stranger's packet with a source in the overlay is not forwarded either. Masquerading would give it this machine's
  * address, which the tunnels of all peers admit.
  */
-import { formatIp4, formatNet4, type Net4, parseNet4 } from '@cluster/subnet'
-import { ip4PrefixSize, net4Contains, toIp4 } from '@cluster/subnet/internal'
+
+import type { Net4 } from '@cluster/subnet'
+import { formatIp4, formatNet4, ip4PrefixSize, net4Contains, parseNet4, toIp4 } from '@cluster/subnet/internal'
 
 /** The senders that may reach an IPv4 overlay. */
 export type IngressFilter = {

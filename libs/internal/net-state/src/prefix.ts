@@ -1,5 +1,6 @@
 /** Parses IPv4 and IPv6 prefixes, and tests whether one contains another. */
-import { parseIp4, parseIp6 } from '@cluster/subnet'
+import { parseIp4 } from '@cluster/subnet'
+import { parseIp6 } from '@cluster/subnet/internal'
 
 /** A parsed CIDR prefix: its address family, its address as a number, and its prefix length. */
 export type Prefix = { readonly family: 4 | 6; readonly bits: bigint; readonly length: number }

@@ -47,7 +47,7 @@ export { type Err, err, map, type Ok, ok, type Result, tryOrUndefined, valueOr }
 export { seededRandom } from './seeded-random.ts'
 export { coalesceCalls, createKeyedSerialQueue, createSerialQueue } from './serial-queue.ts'
 export { SetMultimap } from './set-multimap.ts'
-export { systemClock, timerMsMax } from './system-clock.ts'
+export { backgroundClock, systemClock, timerMsMax } from './system-clock.ts'
 export { allowManyListeners } from './system-listeners.ts'
 export {
   createMemoryReleaser,

@@ -9,11 +9,13 @@ import {
 import type { HttpPeer } from '@cluster/http'
 import { follow, type Kv } from '@cluster/kv'
 import { allowManyListeners, type ByteString, byteStringOf, type Clock, decodeUtf8ByteString } from '@cluster/prelude'
-import { formatIp4, type LeaseAttributes, parseLeaseAttributes } from '@cluster/subnet'
+import type { LeaseAttributes } from '@cluster/subnet'
 import {
   encodeOwnedLease,
   foreignLeaseMessage,
+  formatIp4,
   isLeasableSubnetKey,
+  parseLeaseAttributes,
   readLeaseOwner,
   readVtepMac,
 } from '@cluster/subnet/internal'

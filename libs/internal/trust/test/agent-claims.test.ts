@@ -1,5 +1,5 @@
 /** The fields that an agent writes outside the registry. For the others, see libs/internal/fleet/test/agent-claims.test.ts. */
-import { parseLeaseAttributes } from '@cluster/subnet'
+import { parseLeaseAttributes } from '@cluster/subnet/internal'
 import { expect, it } from 'vitest'
 import { parseReport } from '../src/report.ts'
 

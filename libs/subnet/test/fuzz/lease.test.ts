@@ -1,13 +1,8 @@
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { expect } from 'vitest'
-import {
-  encodeLeaseAttributes,
-  parseSubnetEnv,
-  parseSubnetKey,
-  readLease,
-  renderSubnetEnv,
-  subnetKey,
-} from '../../src/index.ts'
+import { encodeLeaseAttributes, readLease, renderSubnetEnv } from '../../src/index.ts'
+import { parseSubnetKey, subnetKey } from '../../src/lease.ts'
+import { parseSubnetEnv } from '../../src/subnet-env.ts'
 
 const lease = (key: string, value: string): string => `${key}\n${value}`
 

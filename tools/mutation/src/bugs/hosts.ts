@@ -252,7 +252,7 @@ export const hostBugs: readonly PlantedBug[] = [
     name: 'deleted-lease-unnoticed',
     about: 'A machine does not notice that its lease was deleted.',
     promise: ['docs/security.md', '[^own-lease]'],
-    file: 'libs/internal/flannel/src/leases/hold-lease.ts',
+    file: 'libs/subnet/src/store/hold-lease.ts',
     find: "undefined) found = 'absent'",
     replace: 'undefined) found = undefined',
     test: ['libs/internal/flannel/test/own-lease.test.ts', 'is made again at once when it vanishes'],

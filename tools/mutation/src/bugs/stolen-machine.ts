@@ -403,7 +403,7 @@ export const stolenMachineBugs: readonly PlantedBug[] = [
     name: 'foreign-lease-retried',
     about: 'flanneld keeps asking for the lease of another machine',
     promise: ['docs/security.md', '[^lease-foreign]'],
-    file: 'libs/internal/flannel/src/leases/acquire-lease.ts',
+    file: 'libs/subnet/src/store/acquire-lease.ts',
     find: 'foreign.add(step.lease.key)',
     replace: 'foreign.delete(step.lease.key)',
     test: ['libs/internal/flannel/test/own-lease.test.ts', 'leaves a lease with its address'],

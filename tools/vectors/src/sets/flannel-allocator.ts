@@ -10,17 +10,20 @@ import {
   beginAllocation,
   continueAllocation,
   encodeLeaseAttributes,
-  formatNet6,
   isAllocationFinished,
   type ListedLease,
   parseIp4,
-  parseNet4,
-  parseNet6,
   parseNetworkConfig,
   readLease,
-  subnetKey,
 } from '@cluster/subnet'
-import { describeSubnet, flannelV09AllocationPolicy } from '@cluster/subnet/internal'
+import {
+  describeSubnet,
+  flannelV09AllocationPolicy,
+  formatNet6,
+  parseNet4,
+  parseNet6,
+  subnetKey,
+} from '@cluster/subnet/internal'
 import { differences } from '../differences.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'

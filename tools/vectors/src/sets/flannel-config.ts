@@ -2,13 +2,10 @@
 import {
   type ConfigProblem,
   type ConfigValidationProfile,
-  formatIp4,
-  formatIp6,
-  formatNet4,
-  formatNet6,
   type NetworkConfig,
   parseNetworkConfig,
 } from '@cluster/subnet'
+import { formatIp4, formatIp6, formatNet4, formatNet6 } from '@cluster/subnet/internal'
 import { differences } from '../differences.ts'
 import { isJsonObject, objectIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'

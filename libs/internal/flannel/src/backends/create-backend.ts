@@ -1,6 +1,6 @@
 /** Selects the backend by `Backend.Type` of the network configuration. */
 import type { NetworkConfig } from '@cluster/subnet'
-import { parseBackendOptions } from '@cluster/subnet'
+import { parseBackendOptions } from '@cluster/subnet/internal'
 import { match } from 'ts-pattern'
 import { FlannelError } from '../errors.ts'
 import { createAllocBackend } from './alloc.ts'

@@ -2,7 +2,8 @@
 
 import type { UdpTunnel } from '@cluster/net-state'
 import { backoffMs, createHandle, isClusterError, jitteredBackoffMs } from '@cluster/prelude'
-import { formatIp4, type Net4 } from '@cluster/subnet'
+import type { Net4 } from '@cluster/subnet'
+import { formatIp4 } from '@cluster/subnet/internal'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
 import { Listeners } from '../listeners.ts'

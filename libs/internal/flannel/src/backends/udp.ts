@@ -1,7 +1,7 @@
 /** udp: sends packets unchanged in datagrams, through a TUN device and a process. docs/rules/flannel.md §7.1 */
 import { emptyNetworkState } from '@cluster/net-state'
-import type { UdpOptions } from '@cluster/subnet'
-import { formatIp4, formatNet4 } from '@cluster/subnet'
+import type { UdpOptions } from '@cluster/subnet/internal'
+import { formatIp4, formatNet4 } from '@cluster/subnet/internal'
 import type { Backend } from './backend.ts'
 
 /** The outer IPv4 and UDP headers. */

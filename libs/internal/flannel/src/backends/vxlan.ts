@@ -4,9 +4,8 @@
  */
 import { emptyNetworkState, type ForwardingEntry, type Link, type NetworkState } from '@cluster/net-state'
 import type { JsonValue } from '@cluster/prelude'
-import type { VxlanOptions } from '@cluster/subnet'
-import { formatIp4 } from '@cluster/subnet'
-import { readBackendField, readVtepMac } from '@cluster/subnet/internal'
+import type { VxlanOptions } from '@cluster/subnet/internal'
+import { formatIp4, readBackendField, readVtepMac } from '@cluster/subnet/internal'
 import type { ExternalInterface } from '../external.ts'
 import type { Backend, Peer, PeerBackendDataResult } from './backend.ts'
 

@@ -1,8 +1,8 @@
 /** Checks each hop of the path to a peer, and finds the first broken one. Pure. */
 
 import type { Kernel, Route } from '@cluster/net-state'
-import { parseIp4, parseNet4 } from '@cluster/subnet'
-import { findBridgeOutsideSubnet, net4Contains } from '@cluster/subnet/internal'
+import { parseIp4 } from '@cluster/subnet'
+import { findBridgeOutsideSubnet, net4Contains, parseNet4 } from '@cluster/subnet/internal'
 import { FlannelError } from '../errors.ts'
 import { formatRoute } from '../kernel/kernel-reconciler.ts'
 import type { PeerDecision } from '../peers/evaluate-lease.ts'

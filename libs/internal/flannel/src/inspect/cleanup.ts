@@ -9,13 +9,21 @@ import {
   planOwnedObjectRemoval,
   routeProtocol,
 } from '@cluster/net-state'
-import { formatNet4, parseIp4, parseNet4 } from '@cluster/subnet'
-import { defaultNetworkPrefix, net4Contains } from '@cluster/subnet/internal'
+import { parseIp4 } from '@cluster/subnet'
+import {
+  createKeyspace,
+  defaultNetworkPrefix,
+  formatNet4,
+  type Keyspace,
+  net4Contains,
+  networkRangeOptions,
+  parseNet4,
+  readStoredLease,
+  releaseLease,
+} from '@cluster/subnet/internal'
 import { parseStoredConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
-import { createKeyspace, type Keyspace, networkDeviceAlias, networkRangeOptions } from '../leases/keyspace.ts'
-import { releaseLease } from '../leases/release-lease.ts'
-import { readStoredLease } from '../leases/stored-lease.ts'
+import { networkDeviceAlias } from '../kernel/device-alias.ts'
 import type { FlannelDependencies } from '../options.ts'
 import { parseSubnetFileNetwork } from '../previous-run.ts'
 

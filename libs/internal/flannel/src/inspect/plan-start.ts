@@ -2,11 +2,17 @@
 
 import { commandText, diffNetworkState, emptyNetworkState } from '@cluster/net-state'
 import type { Random } from '@cluster/prelude'
-import { formatNet4, parseIp4, planAllocation } from '@cluster/subnet'
-import { describeSubnet, sameSubnet, unsetIp4 } from '@cluster/subnet/internal'
+import { parseIp4 } from '@cluster/subnet'
+import {
+  describeSubnet,
+  formatNet4,
+  planAllocation,
+  sameSubnet,
+  toLeaseListing,
+  unsetIp4,
+} from '@cluster/subnet/internal'
 import { validateExternalInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
-import { toLeaseListing } from '../leases/acquire-lease.ts'
 import { findNetworkOverlap } from '../peers/evaluate-lease.ts'
 import { type KernelChangePlan, type OverlaySnapshot, planKernelChanges } from './overlay.ts'
 import {

@@ -2,11 +2,10 @@
 
 import { systemClock } from '@cluster/prelude'
 import { type NetworkConfig, parseIp4 } from '@cluster/subnet'
-import { defaultNetworkPrefix } from '@cluster/subnet/internal'
+import { createKeyspace, defaultNetworkPrefix, networkRangeOptions } from '@cluster/subnet/internal'
 import { parseStoredConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
-import { createKeyspace, networkRangeOptions } from '../leases/keyspace.ts'
 import { createLeaseCache } from '../leases/lease-cache.ts'
 import type { FlannelOptions } from '../options.ts'
 import { readPreviousSubnetEnv } from '../previous-run.ts'

@@ -2,7 +2,8 @@
 
 import { isJsonObject } from '@cluster/go-text'
 import type { JsonValue } from '@cluster/prelude'
-import { formatIp4, formatNet4, type Net4 } from '@cluster/subnet'
+import type { Net4 } from '@cluster/subnet'
+import { formatIp4, formatNet4 } from '@cluster/subnet/internal'
 import { validateExternalInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
 import { FlannelError } from '../errors.ts'

@@ -1,7 +1,7 @@
 /** Reads the status of a machine without a running service, from the store and the kernel. */
 
 import { excerpt, isClusterError } from '@cluster/prelude'
-import { formatNet4 } from '@cluster/subnet'
+import { formatNet4 } from '@cluster/subnet/internal'
 import { validateExternalInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
 import type { ExternalInterface } from '../external.ts'

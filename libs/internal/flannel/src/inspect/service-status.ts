@@ -1,7 +1,7 @@
 /** The status of a running service. Pure. */
 
 import { groupBy } from '@cluster/prelude'
-import { formatNet4 } from '@cluster/subnet'
+import { formatNet4 } from '@cluster/subnet/internal'
 import type { Backend } from '../backends/backend.ts'
 import type { ExternalInterface } from '../external.ts'
 import type { JoinNetworkResult } from '../join-network.ts'

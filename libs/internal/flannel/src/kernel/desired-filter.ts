@@ -1,6 +1,6 @@
 /** Decides the filter rules of a network, and with them which senders reach the overlay. Pure. */
 import type { OverlayFirewallConfig } from '@cluster/net-state'
-import { formatNet4 } from '@cluster/subnet'
+import { formatNet4 } from '@cluster/subnet/internal'
 import type { Backend } from '../backends/backend.ts'
 import type { LeaseCheckContext, PeerDecision } from '../peers/evaluate-lease.ts'
 import type { ResolvedFlannelConfig } from '../settings.ts'

@@ -5,8 +5,8 @@
  */
 
 import { routeProtocol } from '@cluster/net-state'
-import { parseIp4, parseNet4 } from '@cluster/subnet'
-import { net4Contains } from '@cluster/subnet/internal'
+import { parseIp4 } from '@cluster/subnet'
+import { net4Contains, parseNet4 } from '@cluster/subnet/internal'
 import type { OverlayDeps } from '../membership.ts'
 
 /** The store's addresses are known only after a connection attempt, so wait before each check. */

@@ -5,9 +5,8 @@
 import type { Key, KvEntry, Revision } from '@cluster/kv'
 import { isKeyUnderPrefix } from '@cluster/kv/internal'
 import { excerpt } from '@cluster/prelude'
-import { formatIp4, type InvalidLeaseReason, type LeaseAttributes, type Subnet } from '@cluster/subnet'
-import { describeSubnet, subnetsOverlap } from '@cluster/subnet/internal'
-import { readStoredLease } from './stored-lease.ts'
+import type { InvalidLeaseReason, LeaseAttributes, Subnet } from '@cluster/subnet'
+import { describeSubnet, formatIp4, readStoredLease, subnetsOverlap } from '@cluster/subnet/internal'
 
 /** A parsed lease, with its addresses preformatted. */
 export type CachedLease = {

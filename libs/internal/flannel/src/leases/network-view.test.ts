@@ -1,9 +1,9 @@
 import type { Kv } from '@cluster/kv'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
+import { createKeyspace } from '@cluster/subnet/internal'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { createFlannelEvents } from '../events.ts'
-import { createKeyspace } from './keyspace.ts'
 import { createNetworkWatchCache } from './network-view.ts'
 
 const prefix = '/coreos.com/network'

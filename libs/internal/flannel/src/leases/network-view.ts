@@ -4,10 +4,10 @@
  */
 
 import { follow, type Key, type KvEntry } from '@cluster/kv'
+import { type Keyspace, networkRangeOptions } from '@cluster/subnet/internal'
 import type { FlannelEvents } from '../events.ts'
 import { Listeners } from '../listeners.ts'
 import type { FlannelDependencies } from '../options.ts'
-import { type Keyspace, networkRangeOptions } from './keyspace.ts'
 import { createLeaseCache } from './lease-cache.ts'
 
 /** Which parts of the cached network configuration and leases a watch update changed. */

@@ -1,9 +1,14 @@
 /** Removes the leases of a machine that was revoked or replaced. */
 import type { Key, Kv, KvEntry } from '@cluster/kv'
-import { encodeLeaseAttributes, formatIp4, parseLeaseAttributes } from '@cluster/subnet'
-import { readLeaseOwner } from '@cluster/subnet/internal'
-import { createKeyspace, networkRangeOptions } from './keyspace.ts'
-import { releaseLease } from './release-lease.ts'
+import { encodeLeaseAttributes } from '@cluster/subnet'
+import {
+  createKeyspace,
+  formatIp4,
+  networkRangeOptions,
+  parseLeaseAttributes,
+  readLeaseOwner,
+  releaseLease,
+} from '@cluster/subnet/internal'
 
 /**
  * Deletes the leases that belong to a machine. A lease that names no owner, as that of a store member, counts if it has

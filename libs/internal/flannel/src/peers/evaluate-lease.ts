@@ -4,14 +4,17 @@
  */
 
 import type { NetworkState, Route } from '@cluster/net-state'
-import { formatIp4, formatNet4, type Ip4, type Net4, parseIp4, parseNet4 } from '@cluster/subnet'
+import { type Ip4, type Net4, parseIp4 } from '@cluster/subnet'
 import {
   coversWholeNetwork,
+  formatIp4,
+  formatNet4,
   ip4PrefixSize,
   isUnicastHostAddress,
   net4Contains,
   nets4Overlap,
   networkConflicts,
+  parseNet4,
   toIp4,
   unsetIp4,
 } from '@cluster/subnet/internal'

@@ -1,6 +1,7 @@
 import { toRevision } from '@cluster/kv'
 import { emptyNetworkState } from '@cluster/net-state'
-import { parseNet4, parseNetworkConfig } from '@cluster/subnet'
+import { parseNetworkConfig } from '@cluster/subnet'
+import { parseNet4 } from '@cluster/subnet/internal'
 import { beforeEach, expect, it } from 'vitest'
 import { createBackend } from '../backends/create-backend.ts'
 import { createLeaseCache } from '../leases/lease-cache.ts'

@@ -1,4 +1,5 @@
-import { parseIp4, parseNet4 } from '@cluster/subnet'
+import { parseIp4 } from '@cluster/subnet'
+import { parseNet4 } from '@cluster/subnet/internal'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { buildPeerTable, findInvalidPeer, isPeerPublicIp, lookUpPeer } from './peer-table.ts'

@@ -4,8 +4,8 @@
  */
 
 import type { UdpTunnelPeer } from '@cluster/net-state'
-import { parseIp4, parseNet4 } from '@cluster/subnet'
-import { ip4PrefixSize } from '@cluster/subnet/internal'
+import { parseIp4 } from '@cluster/subnet'
+import { ip4PrefixSize, parseNet4 } from '@cluster/subnet/internal'
 
 /** A lookup table from overlay address ranges to peers. IPv4 addresses are unsigned 32-bit numbers. */
 export type PeerTable = {

@@ -3,21 +3,39 @@
  * takes it. Every write is conditional, so a decision from stale data only fails and triggers a read.
  */
 
-import { isKvError, type KvEntry, type Precondition } from '@cluster/kv'
-import { type Clock, createTrigger, excerpt, isClusterError, jitteredBackoffMs } from '@cluster/prelude'
-import {
-  encodeLeaseAttributes,
-  formatIp4,
-  type LeaseAttributes,
-  leaseExpiryMs,
-  parseLeaseAttributes,
-  renewalDelayMs,
-} from '@cluster/subnet'
-import { describeSubnet, isUnicastHostAddress, leaseTtlSeconds, unsetIp4 } from '@cluster/subnet/internal'
-import type { JoinedNetworkContext } from '../membership.ts'
-import { acquireLease, type HeldLease, readMonotonicAndWallTime } from './acquire-lease.ts'
+import { isKvError, type Key, type KvEntry, type Precondition } from '@cluster/kv'
+import { type Backoff, type Clock, createTrigger, excerpt, isClusterError, jitteredBackoffMs } from '@cluster/prelude'
+import { formatIp4, isUnicastHostAddress, unsetIp4 } from '../ip-net.ts'
+import { describeSubnet, encodeLeaseAttributes, type LeaseAttributes, parseLeaseAttributes } from '../lease.ts'
+import type { NetworkConfig } from '../network-config.ts'
+import { acquireLease, type HeldLease, type LeaseContext, readMonotonicAndWallTime, ttlOf } from './acquire-lease.ts'
 
-const backoff = { initialMs: 1000, maxMs: 60_000 }
+type SubnetEvent<Fields = unknown> = (fields: { readonly subnet: string } & Fields) => void
+
+/** A cache of the network's keys, which the caller keeps up to date from a watch. */
+export type LeaseView = {
+  readonly revision: () => number
+  readonly entry: (key: Key) => KvEntry | undefined
+  /** `add` returns a function that removes the listener. `resync`: the update comes from a full read. */
+  readonly changes: { readonly add: (listener: (change: { readonly resync: boolean }) => void) => () => void }
+}
+
+export type LeaseRenewerOptions = LeaseContext & {
+  readonly config: NetworkConfig
+  readonly view: LeaseView
+  /** The monotonic time at which to renew a lease that has this TTL left. */
+  readonly renewalTimeMs: (lease: HeldLease, ttlSeconds: number) => number
+  /** The delays after failed requests. */
+  readonly backoff: Backoff
+  readonly events: {
+    readonly leaseRenewed?: SubnetEvent<{ readonly ttlSeconds?: number }>
+    readonly leaseRecreated?: SubnetEvent
+    readonly leaseRewritten?: SubnetEvent<{ readonly found: string; readonly ours: string }>
+    readonly leaseTaken?: SubnetEvent<{ readonly by: string }>
+    readonly leaseWriteFailed: (error: unknown, fields: { readonly subnet: string }) => void
+  }
+}
+
 /**
  * The minimum interval between restores of an overwritten lease. Two machines with the same address would otherwise
  * overwrite each other in a tight loop.
@@ -40,8 +58,9 @@ type Next =
   | { readonly kind: 'write'; readonly why: 'renew' | 'restore' | 'update'; readonly onlyIf: Precondition }
   | { readonly kind: 'taken'; readonly by: string }
 
-export function createLeaseRenewer(options: JoinedNetworkContext, acquired: HeldLease) {
-  const { kv, view, clock, random, events } = options
+/** Creates the loop that maintains a lease, for flanneld and for `acquireSubnet`. */
+export function createLeaseRenewer(options: LeaseRenewerOptions, acquired: HeldLease) {
+  const { kv, view, clock, random, backoff, events } = options
   const trigger = createTrigger(clock)
   let lease = acquired
   const subnet = describeSubnet(lease.subnet)
@@ -103,7 +122,7 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
     }
     const waitMs = lastRestoreMs + restoreApartMs - clock.monotonicMs()
     if (waitMs > 0) return { kind: 'wait', ms: Math.min(waitMs, clockCheckMs) }
-    events.leaseRewritten({ subnet, found: excerpt(entry.value), ours: encodeLeaseAttributes(wanted) })
+    events.leaseRewritten?.({ subnet, found: excerpt(entry.value), ours: encodeLeaseAttributes(wanted) })
     isContested = true
     return { kind: 'write', why: 'restore', onlyIf: { kind: 'revision', revision: entry.revision } }
   }
@@ -125,8 +144,8 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
 
   async function write({ why, onlyIf }: Next & { readonly kind: 'write' }, signal: AbortSignal): Promise<void> {
     const attributes = wanted
-    // A reservation (a lease without a TTL) must not get a TTL when it is rewritten.
-    const ttl = lease.ttlSeconds === undefined ? {} : { ttlSeconds: leaseTtlSeconds }
+    const ttlSeconds = ttlOf(lease, options)
+    const ttl = ttlSeconds === undefined ? {} : { ttlSeconds }
     if (why === 'restore') lastRestoreMs = clock.monotonicMs()
     const sent = readMonotonicAndWallTime(clock)
     const put = await kv.put(lease.key, encodeLeaseAttributes(attributes), { onlyIf, ...ttl, signal })
@@ -135,9 +154,9 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
       return
     }
     found = undefined
-    lease = { ...lease, attributes, ...sent, ...ttl, revision: put.value }
+    lease = { ...lease, attributes, ...sent, written: sent, ...ttl, revision: put.value }
     renewAtMs = nextRenewalMs(options, lease)
-    if (why !== 'restore') events.leaseRenewed({ subnet, ...ttl })
+    if (why !== 'restore') events.leaseRenewed?.({ subnet, ...ttl })
   }
 
   /** Acquires the same subnet again; `'taken'` if another machine has it. */
@@ -147,7 +166,7 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
     lease = again
     found = undefined
     renewAtMs = nextRenewalMs(options, lease)
-    events.leaseRecreated({ subnet })
+    events.leaseRecreated?.({ subnet })
     return 'done'
   }
 
@@ -175,7 +194,7 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
           const waitMs = mayActAtMs - clock.monotonicMs()
           const next: Next = waitMs > 0 ? { kind: 'wait', ms: waitMs } : decide()
           if (next.kind === 'taken') {
-            events.leaseTaken({ subnet, by: next.by })
+            events.leaseTaken?.({ subnet, by: next.by })
             return 'taken'
           }
           if (next.kind === 'wait') {
@@ -187,9 +206,11 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
             if (next.kind === 'read') await read(signal)
             else if (next.kind === 'write') await write(next, signal)
             failures = 0
+            // A change that the watch delivered before the answer to a write would otherwise be forgotten.
+            if (next.kind !== 'read' && found === undefined) look(false)
           } catch (error) {
             if (signal.aborted) break
-            if (!isKvError(error) && !isClusterError(error, 'flannel/no-lease')) throw error
+            if (!isKvError(error) && !isClusterError(error, 'subnet/max-retries')) throw error
             const delayMs = jitteredBackoffMs(backoff, failures, random)
             failures += 1
             mayActAtMs = clock.monotonicMs() + delayMs
@@ -206,7 +227,7 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
 
 /** Acquires the subnet of a lease whose key is gone; `undefined` if the signal has aborted. */
 async function reacquireLease(
-  options: JoinedNetworkContext,
+  options: LeaseRenewerOptions,
   lost: HeldLease,
   attributes: LeaseAttributes,
   signal: AbortSignal,
@@ -215,8 +236,8 @@ async function reacquireLease(
   try {
     return await acquireLease({ ...options, applicant, attributes, deadlineMs: restoreApartMs }, signal)
   } catch (error) {
-    if (!isClusterError(error, 'flannel/lease-taken')) throw error
-    options.events.leaseTaken({ subnet: describeSubnet(lost.subnet), by: error.message })
+    if (!isClusterError(error, 'subnet/taken')) throw error
+    options.events.leaseTaken?.({ subnet: describeSubnet(lost.subnet), by: error.message })
     return 'taken' as const
   }
 }
@@ -226,11 +247,5 @@ const hasClockJumped = (clock: Clock, lease: HeldLease): boolean =>
   Math.abs(clock.nowMs() - lease.atWallMs - (clock.monotonicMs() - lease.atMonotonicMs)) > clockDriftMaxMs
 
 /** The monotonic time of the next renewal; infinite for a reservation (a lease without a TTL). */
-function nextRenewalMs({ settings, clock, random, events }: JoinedNetworkContext, lease: HeldLease): number {
-  if (lease.ttlSeconds === undefined) return Number.POSITIVE_INFINITY
-  const nowMs = clock.monotonicMs()
-  const endMs = leaseExpiryMs(lease.atMonotonicMs, lease.ttlSeconds)
-  const delayMs = renewalDelayMs({ nowMs, endMs, marginSeconds: settings.renewMarginMinutes * 60, random })
-  events.leaseRenews({ subnet: describeSubnet(lease.subnet), inSeconds: Math.round(delayMs / 1000) })
-  return nowMs + delayMs
-}
+const nextRenewalMs = ({ renewalTimeMs }: LeaseRenewerOptions, lease: HeldLease): number =>
+  lease.ttlSeconds === undefined ? Number.POSITIVE_INFINITY : renewalTimeMs(lease, lease.ttlSeconds)

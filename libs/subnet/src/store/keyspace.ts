@@ -1,7 +1,7 @@
 /** The etcd keys of an overlay network, the same as upstream flannel's: docs/rules/flannel.md §1. */
 import type { Key } from '@cluster/kv'
 import { checkPrefix } from '@cluster/kv/internal'
-import { type Subnet, subnetKey } from '@cluster/subnet'
+import { type Subnet, subnetKey } from '../lease.ts'
 
 export type Keyspace = {
   /** The prefix that holds all keys of the network. */
@@ -28,7 +28,3 @@ export function createKeyspace(prefix: Key, name?: string): Keyspace {
 
 /** How to read a network that is too large as a whole. A lease that is left out only keeps its subnet from being used. */
 export const networkRangeOptions = { omitValuesAboveBytes: 4096 } as const
-
-/** The interface alias (`ip link set alias`) that marks this network's devices, so other networks leave them alone. */
-export const networkDeviceAlias = ({ root }: Keyspace): string =>
-  `cluster-overlay:${root.replace(/[^A-Za-z0-9_.:/-]/g, '_')}`

@@ -1,13 +1,12 @@
 import { isKvError } from '@cluster/kv'
-import { type Random, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
+import { type Random, seededRandom } from '@cluster/prelude'
 import { type Ip4, type NetworkConfig, parseNetworkConfig, type Subnet } from '@cluster/subnet'
 import { describeSubnet, subnetsOverlap, toIp4 } from '@cluster/subnet/internal'
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import { describe, expect, it } from 'vitest'
-import { createFlannelEvents } from '../src/events.ts'
-import { acquireLease } from '../src/leases/acquire-lease.ts'
-import { createKeyspace } from '../src/leases/keyspace.ts'
+import { acquireLease } from '../src/store/acquire-lease.ts'
+import { createKeyspace } from '../src/store/keyspace.ts'
 
 /** `SUBNET_SEEDS=10000` runs as many. */
 const seeds = Number(process.env['SUBNET_SEEDS'] ?? sampleSize(500))
@@ -42,7 +41,7 @@ async function simulate(seed: number): Promise<{ readonly overlaps: readonly str
   const clock = createManualClock()
   await using kv = createModelKv({ clock })
   const keyspace = createKeyspace('/coreos.com/network')
-  const events = createFlannelEvents(silentLogger, silentMeter, '', clock)
+  const events = { storeWriteFailed: () => undefined }
   const overlaps: string[] = []
   const isMixed = random.next() < 0.6
   const machines = Array.from(

@@ -1,24 +1,16 @@
-/** Acquires a subnet lease. `@cluster/subnet` decides each step, and this file executes it against the store. */
+/**
+ * Acquires a subnet lease, for flanneld and for `acquireSubnet`. `allocate.ts` decides each step, and this file executes
+ * it against the store.
+ */
 
-import { isKvError, type Key, type KvEntry, type Revision } from '@cluster/kv'
-import { type Clock, jitteredBackoffMs } from '@cluster/prelude'
-import {
-  type AllocationErrorCode,
-  type AllocationStep,
-  type AllocationStepResult,
-  beginAllocation,
-  continueAllocation,
-  encodeLeaseAttributes,
-  formatIp4,
-  type LeaseAttributes,
-  type LeaseListing,
-  type ListedLease,
-  type Subnet,
-  type SubnetRequest,
-} from '@cluster/subnet'
-import { describeSubnet, foreignLeaseMessage } from '@cluster/subnet/internal'
-import { FlannelError, type FlannelErrorCode, throwIfProblem } from '../errors.ts'
-import type { OverlayDeps } from '../membership.ts'
+import { isKvError, type Key, type Kv, type KvEntry, type KvError, type Revision } from '@cluster/kv'
+import { type Clock, jitteredBackoffMs, type Random } from '@cluster/prelude'
+import { type AllocationStep, type AllocationStepResult, beginAllocation, continueAllocation } from '../allocate.ts'
+import { SubnetError } from '../errors.ts'
+import { formatIp4 } from '../ip-net.ts'
+import { describeSubnet, encodeLeaseAttributes, type LeaseAttributes, leaseTtlSeconds, type Subnet } from '../lease.ts'
+import { foreignLeaseMessage } from '../lease-owner.ts'
+import type { LeaseListing, ListedLease, SubnetRequest } from '../plan-allocation.ts'
 import { type Keyspace, networkRangeOptions } from './keyspace.ts'
 import { releaseLease } from './release-lease.ts'
 import { readStoredLease } from './stored-lease.ts'
@@ -36,12 +28,34 @@ export type HeldLease = {
   readonly atMonotonicMs: number
   readonly atWallMs: number
   readonly ttlSeconds?: number | undefined
+  /** When the last acknowledged write was sent. Unlike a watch event, which may be late, it bounds the expiry. */
+  readonly written: ClockReading
 }
 
-export type AcquireLeaseOptions = Pick<
-  OverlayDeps,
-  'kv' | 'keyspace' | 'clock' | 'random' | 'events' | 'ownAddresses'
-> & {
+export type ClockReading = Pick<HeldLease, 'atMonotonicMs' | 'atWallMs'>
+
+/** What an acquisition reports while it runs. */
+export type AcquisitionEvents = {
+  readonly allocation?: (fields: { readonly step: string; readonly reason: string }) => void
+  readonly leaseAcquired?: (fields: { subnet: string; publicIp: string; how: string; attempts: number }) => void
+  /** A request has failed, and will be retried. */
+  readonly storeWriteFailed: (error: KvError) => void
+}
+
+/** The store and the network in which a lease is acquired and renewed. */
+export type LeaseContext = {
+  readonly kv: Kv
+  readonly keyspace: Keyspace
+  readonly clock: Clock
+  readonly random: Random
+  readonly events: AcquisitionEvents
+  /** The TTL of each write. Default: flannel's, one day. */
+  readonly ttlSeconds?: number | undefined
+  /** The machine's other addresses. The lease of the last run is adopted if it has one of them. */
+  readonly ownAddresses?: (() => readonly string[]) | undefined
+}
+
+export type AcquireLeaseOptions = LeaseContext & {
   readonly applicant: SubnetRequest
   readonly attributes: LeaseAttributes
   /** How long to retry after losing races for a subnet. Backoff during a store outage does not count. */
@@ -52,20 +66,12 @@ type Listed = ListedLease & { readonly revision: Revision }
 type Step = AllocationStep<Listed>
 type Done = { readonly answer: AllocationStepResult<Listed>; readonly revision?: Revision | undefined }
 
-/** Maps the subnet allocator's error codes to `FlannelError` codes. */
-const codeOf = {
-  'subnet/out-of-subnets': 'flannel/out-of-subnets',
-  'subnet/taken': 'flannel/lease-taken',
-  'subnet/max-retries': 'flannel/no-lease',
-  'subnet/no-answer': 'flannel/no-lease',
-} as const satisfies Record<AllocationErrorCode, FlannelErrorCode>
-
 const backoff = { initialMs: 250, maxMs: 5000 }
 
 /**
  * Acquires a lease for this machine; `undefined` on abort.
- * @throws FlannelError `flannel/out-of-subnets`, `flannel/no-lease`; `flannel/lease-taken` if the applicant accepts
- *   only one subnet
+ * @throws SubnetError `subnet/out-of-subnets`; `subnet/max-retries` after the deadline; `subnet/taken` if the applicant
+ *   accepts only one subnet
  */
 export async function acquireLease(options: AcquireLeaseOptions, signal: AbortSignal): Promise<HeldLease | undefined> {
   const { keyspace, applicant, attributes, deadlineMs, clock, random, events } = options
@@ -81,17 +87,18 @@ export async function acquireLease(options: AcquireLeaseOptions, signal: AbortSi
   while (!signal.aborted) {
     const { step } = allocation
     if (step.kind === 'acquired' && revision !== undefined) {
-      const { subnet, how, ttlSeconds } = step
+      const { subnet, how } = step
+      const ttlSeconds = ttlOf(step, options)
       const publicIp = formatIp4(attributes.publicIp)
-      events.leaseAcquired({ subnet: describeSubnet(subnet), publicIp, how, attempts: allocation.attempts + 1 })
-      return { subnet, key: keyspace.lease(subnet), attributes, ...sent, ttlSeconds, revision }
+      events.leaseAcquired?.({ subnet: describeSubnet(subnet), publicIp, how, attempts: allocation.attempts + 1 })
+      return { subnet, key: keyspace.lease(subnet), attributes, ...sent, written: sent, ttlSeconds, revision }
     }
-    if (step.kind === 'failed') throwIfProblem(codeOf[step.code], step)
+    if (step.kind === 'failed') throw new SubnetError(step.code, step.message, { hint: step.hint })
     if (clock.monotonicMs() - startedMs - awayMs > deadlineMs) {
       const text = `no subnet within ${deadlineMs / 1000} s and ${allocation.attempts} attempts`
-      throw new FlannelError('flannel/no-lease', text, { hint: 'other machines were faster; try again later' })
+      throw new SubnetError('subnet/max-retries', text, { hint: 'other machines were faster; try again later' })
     }
-    if ('reason' in step && step.kind !== 'pause') events.allocation({ step: step.kind, reason: step.reason })
+    if ('reason' in step && step.kind !== 'pause') events.allocation?.({ step: step.kind, reason: step.reason })
     try {
       if (step.kind === 'adopt' || step.kind === 'create') sent = readMonotonicAndWallTime(clock)
       const done = await doStep(options, step, foreign, signal)
@@ -147,7 +154,7 @@ async function doStep(
     case 'adopt':
     case 'create': {
       const key = pathOf(step.kind === 'adopt' ? step.lease.key : step.key)
-      const { ttlSeconds } = step
+      const ttlSeconds = ttlOf(step, options)
       const put = await kv.put(key, encodeLeaseAttributes(attributes), {
         onlyIf: step.kind === 'adopt' ? { kind: 'revision', revision: step.lease.revision } : { kind: 'absent' },
         ttlSeconds,
@@ -159,6 +166,10 @@ async function doStep(
       return { answer: { kind: 'done' } }
   }
 }
+
+/** The TTL with which a step writes. A reservation has none, and must not get one. */
+export const ttlOf = (step: Pick<HeldLease, 'ttlSeconds'>, { ttlSeconds = leaseTtlSeconds }: LeaseContext) =>
+  step.ttlSeconds === undefined ? undefined : ttlSeconds
 
 /** Shows the allocator the lease of the last run as this machine's, if it has another of the machine's addresses. */
 function withCurrentAddress(lease: Listed, { applicant, ownAddresses }: AcquireLeaseOptions): Listed {
@@ -183,7 +194,7 @@ export function toLeaseListing(entries: readonly KvEntry[], keyspace: Keyspace):
 }
 
 /** Reads the monotonic and wall clocks. Call it before a lease write, so that our expiry is never later than etcd's. */
-export const readMonotonicAndWallTime = (clock: Clock): Pick<HeldLease, 'atMonotonicMs' | 'atWallMs'> => ({
+export const readMonotonicAndWallTime = (clock: Clock): ClockReading => ({
   atMonotonicMs: clock.monotonicMs(),
   atWallMs: clock.nowMs(),
 })

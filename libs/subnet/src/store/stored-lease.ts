@@ -1,8 +1,7 @@
 /** Validates an entry below `subnets` as a lease. Entries are untrusted: any store client can write them. Pure. */
 import type { Key, KvEntry } from '@cluster/kv'
 import { isKeyUnderPrefix } from '@cluster/kv/internal'
-import { type ParsedLease, readLease, subnetKey } from '@cluster/subnet'
-import { describeSubnet } from '@cluster/subnet/internal'
+import { describeSubnet, type ParsedLease, readLease, subnetKey } from '../lease.ts'
 
 /** Parses an entry; `undefined` if its key is not below `subnets`. */
 export function readStoredLease(subnets: Key, { key, value, ttlSeconds }: KvEntry): ParsedLease | undefined {
