@@ -116,6 +116,23 @@ it.each([undefined, terminal])('with the terminal %j, no process outlives a clos
   expect(readProcess(pid)).toBeUndefined()
 })
 
+it('a command that ignores SIGTERM and SIGHUP is killed when its session is closed', async () => {
+  const session = await open(shell("trap '' TERM HUP; sleep 600 & echo $!.; wait"))
+  const pid = Number(await session.printed(/(\d+)\./))
+  session.close()
+  await session.result()
+  await expect.poll(() => readProcess(pid), patiently).toBeUndefined()
+})
+
+it.runIf(process.getuid?.() === 0).each([undefined, terminal])(
+  "with the terminal %j, root runs the command as the unit's user",
+  async (terminal) => {
+    await units.load('other-user.service', loadableUnit('[Service]\nExecStart=/bin/true\nUser=65534\n'))
+    const session = await open(['id', '-u'], { unit: 'other-user.service', mode: 'task', terminal })
+    expect((await session.result()).stdout.trim()).toBe('65534')
+  },
+)
+
 it('exec ends with its unit, and a task goes on', async () => {
   const [exec, task] = [
     await open(['cat'], { unit: 'stopping.service' }),
