@@ -165,7 +165,6 @@ module.exports = {
           builtin('fs', 'net', 'http', 'https', 'http2', 'tls', 'dgram', 'child_process', 'worker_threads'),
           '^libs/kv-client/',
           '^libs/internal/(fs|wal|grpc|etcd-api|linux-net|daemon|cli|systemd|supervisor)/',
-          '^libs/pki/src/files\\.ts$',
         ],
       },
     },

@@ -2,7 +2,8 @@
 
 import { randomBytes } from 'node:crypto'
 import { choiceFlag, type FlagValues, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
-import { type KeyType, keyTypes, PkiError, type Subject } from '@cluster/pki'
+import { type KeyType, PkiError, type Subject } from '@cluster/pki'
+import { keyTypes } from '@cluster/pki/internal'
 
 /** A flag whose help lists its choices. */
 export const listedChoiceFlag = <Choice extends string>(title: string, choices: readonly Choice[], initial: Choice) =>

@@ -8,7 +8,7 @@ import {
   type Io,
   stringFlag,
 } from '@cluster/cli'
-import { Depot } from '@cluster/pki/files'
+import { Depot } from '@cluster/pki/internal'
 import { createPassphraseReader, type PassphraseReader } from './passphrases.ts'
 
 export type CactlContext = {

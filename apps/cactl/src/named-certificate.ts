@@ -2,8 +2,8 @@
 
 import { readFile } from 'node:fs/promises'
 import { fetchServerCertificates } from '@cluster/http'
-import { type Certificate, PkiError, readCertificate, readCertificates } from '@cluster/pki'
-import { parsingFile } from '@cluster/pki/internal'
+import { type Certificate, PkiError, readCertificate } from '@cluster/pki'
+import { parsingFile, readCertificates } from '@cluster/pki/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { CactlContext } from './context.ts'
 

@@ -2,7 +2,8 @@
 
 import { readTlsFiles } from '@cluster/http'
 import { splitApiPrefix } from '@cluster/kv-client/internal'
-import { readCertificate, readCertificateRole } from '@cluster/pki'
+import { readCertificate } from '@cluster/pki'
+import { readCertificateRole } from '@cluster/pki/internal'
 import { badConfigError, type FleetdConfig } from './config.ts'
 
 /**

@@ -3,6 +3,9 @@
  * API supplies its own `AuthorizationRules`, as in `etcd-v2.ts`.
  */
 
+import { argumentRules as is } from '@cluster/prelude'
+import { validate } from './errors.ts'
+
 /** The sender of a request, after authentication. */
 export type Principal =
   /** The request has no credentials. */
@@ -26,12 +29,22 @@ export type AuthorizationRules<Access> = {
   readonly guestAllows: (access: Access) => string | undefined
 }
 
-/** Decides whether an access is allowed. A user has the permissions of all their roles, but not those of guests. */
+const principalRules = { kind: is.oneOf(['guest', 'user', 'stranger']) }
+const userRules = { roles: is.arrayOf(is.string) }
+const ruleFunctions = { roleAllows: is.function, guestAllows: is.function }
+
+/**
+ * Decides whether an access is allowed. A user has the permissions of all their roles, but not those of guests.
+ * @throws AuthError `auth/invalid-argument`
+ */
 export function decideAccess<Access>(
   principal: Principal,
   access: Access,
   rules: AuthorizationRules<Access>,
 ): AccessDecision {
+  validate.members('principal', principal, principalRules)
+  if (principal.kind === 'user') validate.members('principal', principal, userRules)
+  validate.members('rules', rules, ruleFunctions)
   switch (principal.kind) {
     case 'guest': {
       const rule = rules.guestAllows(access)

@@ -1,4 +1,6 @@
 import { expectReadmeExample } from '@cluster/testing/support/readme-example'
 import { it } from 'vitest'
 
-it('the example in the README runs and prints what the README says', () => expectReadmeExample(import.meta.url))
+it.each(['readme-example.ts', 'readme-rules-example.ts'])('%s runs and prints what the README says', (file) =>
+  expectReadmeExample(import.meta.url, file),
+)

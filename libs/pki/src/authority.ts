@@ -1,19 +1,21 @@
 /** Creates root and intermediate CAs, and issues server and client certificates (RFC 5280 §4). */
 
 import { type KeyObject, randomBytes } from 'node:crypto'
+import { argumentRules as is } from '@cluster/prelude'
 import { type AlternativeName, parseAlternativeName } from './alternative-names.ts'
+import { rules, validate } from './arguments.ts'
 import { type Certificate, decodeCertificate, isIssuedBy } from './certificate.ts'
 import { type AttributeType, commonNameOf, encodeName, renderName } from './distinguished-name.ts'
 import { notAllowedError, PkiError } from './errors.ts'
 import type { KeyUsage, TlsKeyPurpose } from './extensions.ts'
-import { computeKeyIdentifier, createKey, describeKeyWeakness, type KeyType, publicKeyDer } from './key.ts'
+import { computeKeyIdentifier, createKey, describeKeyWeakness, type KeyType, keyTypeRule, publicKeyDer } from './key.ts'
 import { constraintsAllowName, type NameConstraints } from './name-constraints.ts'
 import { joinPem } from './pem.ts'
 import { dayMs, type Profile, type ProfileName, profiles } from './profile.ts'
-import { isCertificateRole, roleUri } from './role.ts'
+import { applicationRoleUri, isCertificateRole, roleUri } from './role.ts'
 import type { CertificateTemplate } from './x509-generators.ts'
 
-/** A CA that can issue certificates: its own certificate and its private key. `Depot` keeps one on disk. */
+/** A CA that can issue certificates: its own certificate and its private key. `renderAuthority` saves it as PEM. */
 export type Authority = {
   readonly certificate: Certificate
   readonly key: KeyObject
@@ -51,6 +53,8 @@ export type CertificateOptions = {
   readonly key: KeyObject
   /** The DNS names and IP addresses for subjectAltName. */
   readonly names?: readonly string[] | undefined
+  /** A role of your application, which `readPeer` gives: 1 to 200 printable ASCII characters. */
+  readonly role?: string | undefined
   readonly lifetimeMs?: number | undefined
   readonly now?: Date | undefined
   /** The start of the validity, but not before that of the CA. Default: five minutes before `now`. */
@@ -73,6 +77,15 @@ type Validity = Pick<RenewalOptions, 'now' | 'notBefore' | 'serial'> & { readonl
 /** New certificates are backdated by this much, to tolerate clock skew between machines. */
 const backdateMs = 5 * 60 * 1000
 const namesMax = 100
+
+const authorityRules = {
+  subject: rules.subject,
+  keyType: keyTypeRule,
+  key: is.optional(rules.privateKey),
+  pathLength: is.optional(is.integer(0)),
+  nameConstraints: is.optional(is.having('{ permitted, excluded }', 'permitted', 'excluded')),
+  ...rules.validity,
+}
 
 /**
  * Builds an `Authority` from an existing CA certificate and its private key.
@@ -97,6 +110,7 @@ export function authorityFromCertificate(
  * @throws PkiError `pki/invalid-name` for a subject or a name constraint that a certificate cannot hold
  */
 export async function createAuthority(options: AuthorityOptions): Promise<Authority> {
+  validate.members('options', options, authorityRules)
   const { subject, keyType, lifetimeMs = 3650 * dayMs, pathLength = 1, nameConstraints, now = new Date() } = options
   const key = options.key ?? (await createKey(keyType))
   const name = encodeName(subject)
@@ -113,6 +127,8 @@ export async function createAuthority(options: AuthorityOptions): Promise<Author
  * @throws `pki/not-allowed` if the path length of `parent` does not allow it
  */
 export async function createIntermediate(parent: Authority, options: AuthorityOptions): Promise<Authority> {
+  validate.argument('parent', parent, rules.authority)
+  validate.members('options', options, authorityRules)
   const { subject, keyType, lifetimeMs = 3 * 365 * dayMs, pathLength = 0, nameConstraints, now = new Date() } = options
   const left = parent.certificate.extensions.basicConstraints?.pathLength ?? Number.POSITIVE_INFINITY
   if (pathLength >= left) {
@@ -131,6 +147,9 @@ export async function createIntermediate(parent: Authority, options: AuthorityOp
  * @throws `pki/invalid-name`, `pki/weak-key`, `pki/not-allowed`
  */
 export async function issueCertificate(authority: Authority, options: CertificateOptions): Promise<Certificate> {
+  validate.argument('authority', authority, rules.authority)
+  const { profile, subject, key, role, validity } = rules
+  validate.members('options', options, { profile, subject, key, role, names: is.optional(rules.names), ...validity })
   const { purposes, lifetimeMs }: Profile =
     typeof options.profile === 'string' ? profiles[options.profile] : options.profile
   const names = uniqueNames([...(options.names ?? []).map(parseAlternativeName), ...confirmedRole(options)])
@@ -138,12 +157,13 @@ export async function issueCertificate(authority: Authority, options: Certificat
     throw new PkiError('pki/invalid-name', 'a certificate for a server needs the names that clients dial', {
       hint: 'give its DNS names and IP addresses; clients do not look at the common name',
     })
-  const holder = { subject: encodeName(options.subject), key: options.key, names, purposes }
+  const roles = options.role === undefined ? [] : [applicationRoleUri(options.role)]
+  const holder = { subject: encodeName(options.subject), key: options.key, names: [...names, ...roles], purposes }
   return await issueTo(authority, holder, { ...options, lifetimeMs: options.lifetimeMs ?? lifetimeMs })
 }
 
 /**
- * Issues a new certificate with the same subject, key, names and extended key usage, and by default the same lifetime.
+ * Issues a new certificate with the same subject, key, names, role and extended key usage, and by default the same lifetime.
  * `names` replaces its DNS names and addresses. The caller must check that the old one is not revoked.
  *
  * @throws `pki/not-allowed` if the issuer did not issue it
@@ -153,6 +173,13 @@ export async function renewCertificate(
   old: Certificate,
   options: RenewalOptions = {},
 ): Promise<Certificate> {
+  validate.argument('authority', authority, rules.authority)
+  validate.argument('old', old, rules.certificate)
+  validate.members('options', options, {
+    names: is.optional(rules.names),
+    issuer: is.optional(rules.certificate),
+    ...rules.validity,
+  })
   const { issuer = authority.certificate } = options
   if (!isIssuedBy(old, issuer) || old.extensions.basicConstraints !== undefined)
     throw new PkiError('pki/not-allowed', `${renderName(issuer.subject)} did not issue this certificate`, {

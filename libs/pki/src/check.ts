@@ -3,8 +3,9 @@
  * refuses weak keys, a missing extended key usage, and host names that are only in the common name.
  */
 
-import { excerpt } from '@cluster/prelude'
+import { excerpt, argumentRules as is } from '@cluster/prelude'
 import { matchesHostname } from './alternative-names.ts'
+import { rules, validate } from './arguments.ts'
 import { type Certificate, hasIssuerName, isIssuedBy, isSelfIssued } from './certificate.ts'
 import { renderName } from './distinguished-name.ts'
 import type { TlsKeyPurpose } from './extensions.ts'
@@ -59,8 +60,22 @@ export const chainLengthMax = 8
 /** The most issuers that are tried, so that a peer cannot cause unbounded work. */
 const issuersTriedMax = 64
 
-/** Validates a certificate, and returns the findings with errors first. An empty list means that it is valid. */
+const optionRules = {
+  authorities: is.arrayOf({ ...rules.certificate, expected: 'a certificate, such as authority.certificate' }),
+  intermediates: is.optional(is.arrayOf(rules.certificate)),
+  purpose: is.optional(is.oneOf(['server', 'client'])),
+  name: is.optional(is.string),
+  revocationLists: rules.revocationLists,
+  now: rules.date,
+}
+
+/**
+ * Validates a certificate, and returns the findings with errors first. An empty list means that it is valid.
+ * @throws `pki/invalid-argument`
+ */
 export function check(certificate: Certificate, options: CheckOptions): readonly CertificateFinding[] {
+  validate.argument('certificate', certificate, rules.certificate)
+  validate.members('options', options, optionRules)
   const own = checkLeaf(certificate, options)
   const chains = [...buildChains(certificate, options)].map((chain) => [...checkChain(chain, options)])
   const [best = [unknownAuthority(certificate, options)]] = chains.toSorted(

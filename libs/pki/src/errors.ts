@@ -1,7 +1,9 @@
-import { ClusterError } from '@cluster/prelude'
+import { ClusterError, isClusterError } from '@cluster/prelude'
 
 /** The codes of `PkiError`. */
 export type PkiErrorCode =
+  /** An argument is missing, unknown or has the wrong type; the message names it. */
+  | 'pki/invalid-argument'
   /** A certificate, request, CRL or key cannot be parsed. */
   | 'pki/malformed'
   /** A subject or an alternative name is not valid in a certificate. */
@@ -25,6 +27,9 @@ export type PkiErrorCode =
 export class PkiError extends ClusterError<PkiErrorCode> {
   override readonly name = 'PkiError'
 }
+
+/** Whether `error` is a `PkiError`. */
+export const isPkiError = (error: unknown): error is PkiError => isClusterError(error) && error.code.startsWith('pki/')
 
 export const malformedError = (reason: string, cause?: unknown): PkiError =>
   new PkiError('pki/malformed', reason, { hint: 'make the file again, or ask whoever made it', cause })

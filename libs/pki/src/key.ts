@@ -12,6 +12,8 @@ import {
   randomBytes,
 } from 'node:crypto'
 import { promisify } from 'node:util'
+import { argumentRules as is } from '@cluster/prelude'
+import { rules, validate } from './arguments.ts'
 import * as asn1 from './asn1.ts'
 import { PkiError } from './errors.ts'
 import { renderPem } from './pem.ts'
@@ -22,10 +24,13 @@ export const keyTypes = ['ecdsa-p256', 'ecdsa-p384', 'ed25519', 'rsa-2048', 'rsa
 /** P-256 is fast and supported everywhere. RSA is for clients from before 2014. */
 export type KeyType = (typeof keyTypes)[number]
 
+export const keyTypeRule = is.optional(is.oneOf(keyTypes))
+
 const generate = promisify(generateKeyPair)
 
-/** Generates a private key, by default ECDSA on P-256. `renderKey` converts it to PEM. */
+/** Generates a private key, by default ECDSA on P-256. `renderKey` converts it to PEM. @throws `pki/invalid-argument` */
 export async function createKey(type: KeyType = 'ecdsa-p256'): Promise<KeyObject> {
+  validate.argument('type', type, keyTypeRule)
   if (type === 'ed25519') return (await generate('ed25519', undefined)).privateKey
   if (type.startsWith('rsa-')) return (await generate('rsa', { modulusLength: Number(type.slice(4)) })).privateKey
   return (await generate('ec', { namedCurve: `P-${type.slice(-3)}` })).privateKey
@@ -38,7 +43,9 @@ export async function createKey(type: KeyType = 'ecdsa-p256'): Promise<KeyObject
  * @throws `pki/wrong-passphrase`, `pki/malformed`
  */
 export async function readKey(pem: string | Buffer, passphrase: string | Buffer = ''): Promise<KeyObject> {
-  const text = pem.toString('latin1')
+  validate.argument('pem', pem, rules.data)
+  validate.argument('passphrase', passphrase, rules.passphrase)
+  const text = Buffer.from(pem).toString('latin1')
   const legacy = /^Proc-Type: 4,ENCRYPTED/m.test(text) ? await import('./password-encryption.ts') : undefined
   const isEncrypted = legacy !== undefined || /^-----BEGIN ENCRYPTED/m.test(text)
   const isEmpty = passphrase.length === 0
@@ -65,8 +72,10 @@ export async function readKey(pem: string | Buffer, passphrase: string | Buffer 
  */
 const iterations = 600_000
 
-/** Renders a private key as PKCS#8 in PEM, encrypted with PBES2 if a passphrase is given. */
+/** Renders a private key as PKCS#8 in PEM, encrypted with PBES2 if a passphrase is given. @throws `pki/invalid-argument` */
 export function renderKey(key: KeyObject, passphrase?: string | Buffer | undefined): string {
+  validate.argument('key', key, rules.privateKey)
+  validate.argument('passphrase', passphrase, rules.passphrase)
   if (passphrase !== undefined && passphrase.length > 0)
     return renderPem('ENCRYPTED PRIVATE KEY', asn1.encodeDer(encryptKey(key, passphrase)))
   return renderPem('PRIVATE KEY', key.export({ type: 'pkcs8', format: 'der' }))

@@ -1,4 +1,5 @@
 /** PEM: DER in base64 between a BEGIN and an END line (RFC 7468). */
+import { rules, validate } from './arguments.ts'
 import { malformedError } from './errors.ts'
 
 /** Size limit of a PEM file, far above any chain or CRL of a cluster. */
@@ -27,6 +28,7 @@ function parsePem(text: string, ...labels: readonly string[]): readonly Buffer[]
 
 /** The DER values in a file that is either PEM or DER. @throws `pki/malformed` */
 export function extractDerBlocks(data: string | Uint8Array, ...labels: readonly string[]): readonly Buffer[] {
+  validate.argument('data', data, rules.data)
   // Certificates, requests and CRLs in DER all begin with the SEQUENCE tag.
   if (typeof data !== 'string' && data[0] === 0x30) return [Buffer.from(data)]
   const blocks = parsePem(Buffer.from(data).toString('latin1'), ...labels)

@@ -4,7 +4,9 @@
  */
 
 import type { KeyObject } from 'node:crypto'
+import { argumentRules as is } from '@cluster/prelude'
 import { type AlternativeName, parseAlternativeName } from './alternative-names.ts'
+import { rules, validate } from './arguments.ts'
 import { type Asn1, decodeChildren, decodeDer, decodeObjectId, explicitTag, tags } from './asn1.ts'
 import { type Authority, type CertificateOptions, issueCertificate, type Subject } from './authority.ts'
 import { type Certificate, sizeBytesMax } from './certificate.ts'
@@ -32,6 +34,11 @@ const extensionRequest = '1.2.840.113549.1.9.14'
 export async function createCsr(
   options: Pick<CertificateOptions, 'subject' | 'key' | 'names'>,
 ): Promise<CertificateRequest> {
+  validate.members('options', options, {
+    subject: rules.subject,
+    key: rules.privateKey,
+    names: is.optional(rules.names),
+  })
   const { subject, key, names = [] } = options
   const { generateRequest } = await import('./x509-generators.ts')
   return decodeRequest(await generateRequest(encodeName(subject), key, names.map(parseAlternativeName)))
@@ -54,6 +61,9 @@ export async function signCsr(
   request: CertificateRequest,
   options: Omit<CertificateOptions, 'key' | 'subject'> & { readonly subject?: Subject | undefined },
 ): Promise<Certificate> {
+  validate.argument('authority', authority, rules.authority)
+  validate.argument('request', request, is.having('the result of readCsr', 'publicKey', 'names', 'requestsCa'))
+  validate.members('options', options, { profile: rules.profile })
   if (request.requestsCa) {
     const hint = 'make an intermediate on purpose, or make the request without CA:TRUE'
     throw notAllowedError('the request asks for an authority, which could issue certificates for everybody', hint)

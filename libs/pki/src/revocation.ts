@@ -1,8 +1,10 @@
 /** Certificate revocation lists, or CRLs (RFC 5280 §5). */
 
+import { argumentRules as is } from '@cluster/prelude'
+import { rules, validate } from './arguments.ts'
 import * as asn1 from './asn1.ts'
 import { type Authority, authorityKeyIdentifier } from './authority.ts'
-import { type Certificate, renderSerial } from './certificate.ts'
+import { type Certificate, isIssuedBy, readCertificate, renderSerial } from './certificate.ts'
 import { type DistinguishedName, decodeName } from './distinguished-name.ts'
 import { malformedError, notAllowedError } from './errors.ts'
 import { decodeExtensions } from './extensions.ts'
@@ -25,6 +27,7 @@ const reasonCodes = {
 /** The reason code of a CRL entry, spelled as in OpenSSL. */
 export type RevocationReason = keyof typeof reasonCodes
 
+/** When and why a certificate was revoked. */
 export type Revocation = { readonly at: Date; readonly reason: RevocationReason }
 
 /** A parsed certificate revocation list (CRL). `pem` is the text for the `crl` option of a TLS server. */
@@ -41,13 +44,16 @@ export type RevocationList = {
   readonly encoded: { readonly issuer: Buffer; readonly signed: SignedTbs }
 }
 
+/** A certificate to revoke: parsed, as PEM, as the result of `issueClientCertificate`, or its serial number in hex. */
+export type RevokedCertificate = Certificate | { readonly cert: string } | string
+
 /** The options of `createRevocationList`. `lifetimeMs` defaults to seven days; issue a new CRL before then. */
 export type RevocationListOptions = {
   /**
-   * The entries, by serial number. A CRL replaces the previous one, so include its entries: `[...previous.revoked,
-   * [certificate.serial, { reason: 'keyCompromise' }]]`.
+   * The certificates, each alone or with a time and a reason. A CRL replaces the previous one, so include its entries:
+   * `[...previous.revoked, certificate, [other, { reason: 'keyCompromise' }]]`.
    */
-  readonly revoked?: Iterable<readonly [serial: string, revocation: Partial<Revocation>]> | undefined
+  readonly revoked?: Iterable<RevokedCertificate | readonly [RevokedCertificate, Partial<Revocation>]> | undefined
   readonly lifetimeMs?: number | undefined
   readonly now?: Date | undefined
 }
@@ -55,18 +61,26 @@ export type RevocationListOptions = {
 /**
  * Issues a CRL, by default valid for a week. Issue one every day, even if nothing has changed.
  *
- * @throws `pki/not-allowed` if the CA lacks the cRLSign key usage
+ * @throws `pki/not-allowed` if the CA lacks the cRLSign key usage, or has not issued one of the certificates;
+ *   `pki/invalid-argument`
  */
 export async function createRevocationList(
   authority: Authority,
   options: RevocationListOptions = {},
 ): Promise<RevocationList> {
+  validate.argument('authority', authority, rules.authority)
+  validate.options('options', options, {
+    revoked: is.optional(iterable),
+    lifetimeMs: rules.lifetimeMs,
+    now: rules.date,
+  })
   const { revoked = [], lifetimeMs = 7 * dayMs, now = new Date() } = options
   if (!canSignCrls(authority.certificate)) {
     const hint = 'replace it by a new one, as all authorities that etcd-ca made'
     const message = 'this authority may not sign revocation lists: servers keep accepting revoked certificates'
     throw notAllowedError(message, hint)
   }
+  const entries = new Map([...revoked].map((entry, at) => readEntry(entry, `options.revoked[${at}]`, authority)))
   const template = {
     issuer: authority.certificate.encoded.subject,
     authorityKeyId: authorityKeyIdentifier(authority),
@@ -74,7 +88,7 @@ export async function createRevocationList(
     crlNumber: BigInt(now.getTime()),
     thisUpdate: now,
     nextUpdate: new Date(now.getTime() + lifetimeMs),
-    entries: [...new Map(revoked)].map(([serial, { at = now, reason = 'unspecified' }]) => ({
+    entries: [...entries].map(([serial, { at = now, reason = 'unspecified' }]) => ({
       serial,
       at,
       reasonCode: reasonCodes[reason],
@@ -82,6 +96,33 @@ export async function createRevocationList(
   }
   const { generateCrl } = await import('./x509-generators.ts')
   return decodeList(await generateCrl(template, authority.key))
+}
+
+const iterable = {
+  expected: 'an array of certificates',
+  test: (value: unknown) => typeof value === 'object' && value !== null && Symbol.iterator in value,
+}
+/** OpenSSL prints serial numbers in upper case, and some of its commands with colons. */
+const isSerial = (value: unknown): value is string => typeof value === 'string' && /^[0-9a-f][0-9a-f:]*$/i.test(value)
+const pemRule = {
+  expected: 'a certificate, or its serial number in hex',
+  test: (value: unknown) => typeof value === 'string' && value.includes('-----BEGIN'),
+}
+const revocationRules = { at: rules.date, reason: is.optional(is.oneOf(Object.keys(reasonCodes))) }
+
+function readEntry(entry: unknown, name: string, authority: Authority): readonly [string, Partial<Revocation>] {
+  const [target, revocation = {}] = Array.isArray(entry) ? entry : [entry]
+  validate.members(`${name}[1]`, revocation, revocationRules)
+  if (isSerial(target)) return [renderSerial(BigInt(`0x${target.replaceAll(':', '')}`)), revocation]
+  const pem = target?.pem ?? target?.cert ?? target
+  validate.argument(name, pem, pemRule)
+  const certificate = readCertificate(pem)
+  // A CRL covers only its own CA's certificates, so the entry would have no effect.
+  if (!isIssuedBy(certificate, authority.certificate)) {
+    const message = `${authority.certificate.subject} did not issue ${certificate.subject}`
+    throw notAllowedError(message, 'revoke it with the authority that issued it')
+  }
+  return [certificate.serial, revocation]
 }
 
 /** Parses all CRLs in PEM or DER. Signatures are verified later, by `check`. @throws `pki/malformed` */

@@ -37,3 +37,20 @@ export function readCertificateRole(
   if (others.length > 0 || !isCertificateRole(role)) return undefined
   return tryOrUndefined(() => ({ role, holder: decodeURIComponent(holder) }))
 }
+
+/** The roles of an application have a URI of their own, so that none of them is ever taken for a role in a cluster. */
+const applicationRolePrefix = 'urn:cluster:role:'
+
+export const applicationRoleUri = (role: string): AlternativeName => ({
+  kind: 'uri',
+  value: `${applicationRolePrefix}${encodeURIComponent(role)}`,
+})
+
+/** The role that the option `role` has put into a certificate. A certificate with two of them has none. */
+export function readApplicationRole({ extensions }: Certificate): string | undefined {
+  const [claim, ...others] = extensions.subjectAltName.filter(
+    ({ kind, value }) => kind === 'uri' && value.startsWith(applicationRolePrefix),
+  )
+  if (claim === undefined || others.length > 0) return undefined
+  return tryOrUndefined(() => decodeURIComponent(claim.value.slice(applicationRolePrefix.length)))
+}

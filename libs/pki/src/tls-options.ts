@@ -1,5 +1,8 @@
 /** The step from issued certificates to a connection of `node:tls` or `node:https`. */
+
 import type { KeyObject } from 'node:crypto'
+import { argumentRules as is } from '@cluster/prelude'
+import { rules, validate } from './arguments.ts'
 import { type Authority, renderChain } from './authority.ts'
 import { type Certificate, isSelfIssued } from './certificate.ts'
 import { notAllowedError } from './errors.ts'
@@ -42,8 +45,17 @@ export function tlsOptionsOf(
   authority: Pick<Authority, 'certificate' | 'chain'>,
   certificate: Certificate,
   key: KeyObject,
-  { revocationLists = [], root }: TlsTrustOptions = {},
+  trust: TlsTrustOptions = {},
 ): MutualTlsOptions {
+  validate.argument(
+    'authority',
+    authority,
+    is.having('an authority, or { certificate, chain }', 'certificate', 'chain'),
+  )
+  validate.argument('certificate', certificate, rules.certificate)
+  validate.argument('key', key, rules.key)
+  validate.options('trust', trust, { revocationLists: rules.revocationLists, root: is.optional(rules.certificate) })
+  const { revocationLists = [], root } = trust
   if (key.type !== 'private' || !publicKeyDer(key).equals(publicKeyDer(certificate.publicKey))) {
     const hint = 'pass the key that the certificate was issued for'
     throw notAllowedError(`the key is not the private key of ${certificate.subject}`, hint)

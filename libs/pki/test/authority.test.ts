@@ -1,21 +1,19 @@
 import type { KeyObject } from 'node:crypto'
 import {
   type Authority,
-  authorityFromCertificate,
   check,
   createAuthority,
   createCsr,
   createIntermediate,
   createKey,
   createRevocationList,
-  isIssuedBy,
   issueCertificate,
   readCertificate,
-  readCertificateRole,
   readCsr,
   renewCertificate,
   signCsr,
 } from '@cluster/pki'
+import { authorityFromCertificate, isIssuedBy, readCertificateRole } from '@cluster/pki/internal'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { explicitTag, tags } from '../src/asn1.ts'
 import { encodeName } from '../src/distinguished-name.ts'

@@ -1,7 +1,7 @@
 /** Certificates and requests that would be costly for OpenSSL never reach it. */
 import { createPublicKey, generateKeyPairSync, X509Certificate } from 'node:crypto'
-import { createKey, readCertificate, readCertificates, readCsr } from '@cluster/pki'
-import { screenCertificate } from '@cluster/pki/internal'
+import { createKey, readCertificate, readCsr } from '@cluster/pki'
+import { readCertificates, screenCertificate } from '@cluster/pki/internal'
 import { beforeEach, expect, it, vi } from 'vitest'
 import { publicKeyDer } from '../src/key.ts'
 import {

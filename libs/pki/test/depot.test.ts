@@ -23,7 +23,7 @@ import {
   issueCertificate,
   signCsr,
 } from '@cluster/pki'
-import { Depot } from '@cluster/pki/files'
+import { Depot } from '@cluster/pki/internal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 let folder: string

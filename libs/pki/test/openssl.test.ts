@@ -10,19 +10,17 @@ import {
   createIntermediate,
   createKey,
   createRevocationList,
-  encodePkcs12,
   issueCertificate,
   type KeyType,
   type ProfileName,
   readCertificate,
-  readCertificates,
   readCsr,
   readKey,
   readRevocationLists,
-  renderChain,
   renderKey,
   signCsr,
 } from '@cluster/pki'
+import { encodePkcs12, readCertificates, renderChain } from '@cluster/pki/internal'
 import { unusualChains } from '@cluster/testing/support/openssl-chains'
 import { sampleOf } from '@cluster/testing/support/sample-size'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'

@@ -1,22 +1,44 @@
-import { check, createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
+import {
+  check,
+  createAuthority,
+  createCsr,
+  createIntermediate,
+  createKey,
+  issueCertificate,
+  readCsr,
+  readKey,
+  renderKey,
+  renewCertificate,
+  signCsr,
+  tlsOptionsOf,
+} from '@cluster/pki'
 
-const authority = await createAuthority({ subject: 'example root' })
+// With an intermediate, the key of the root can stay offline.
+const root = await createAuthority({ subject: 'example root' })
+const issuing = await createIntermediate(root, { subject: 'example issuing' })
 
-// For the server: its key stays with it, the certificate is for the names that clients dial.
-const key = await createKey()
-const certificate = await issueCertificate(authority, {
-  profile: 'server',
-  subject: 'core-01',
-  key,
-  names: ['core-01.example.org', '10.0.0.1'],
+// The server keeps its key, and sends only a request.
+const keyFile = renderKey(await createKey('ecdsa-p384'))
+const key = await readKey(keyFile)
+const { pem } = await createCsr({ subject: 'core-01', key, names: ['core-01.example.org', '10.0.0.1'] })
+const certificate = await renewCertificate(issuing, await signCsr(issuing, readCsr(pem), { profile: 'server' }))
+console.log(
+  `${certificate.subject} < ${certificate.issuer}:`,
+  Object.keys(tlsOptionsOf(issuing, certificate, key)).join(),
+)
+
+// A peer is both a server and a client.
+const names = ['db.example.org']
+const db = await issueCertificate(issuing, {
+  profile: 'peer',
+  subject: 'db',
+  role: 'writer',
+  names,
+  key: await createKey(),
 })
-const files = { 'server.crt': certificate.pem, 'server.key': renderKey(key) }
-console.log(Object.keys(files).join(', '))
 
-// For whoever asks why a connection is refused.
-const authorities = [authority.certificate]
-console.log('10.0.0.1:', check(certificate, { authorities, purpose: 'server', name: '10.0.0.1' }).length, 'findings')
-for (const { message, hint } of check(certificate, { authorities, purpose: 'server', name: 'core-02.example.org' })) {
+const trust = { authorities: [root.certificate], intermediates: issuing.chain }
+for (const { message, hint } of check(db, { ...trust, purpose: 'server', name: 'web.example.org' })) {
   console.log(message)
   console.log('->', hint)
 }

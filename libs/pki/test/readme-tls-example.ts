@@ -1,17 +1,25 @@
 import { once } from 'node:events'
-import { createServer, get } from 'node:https'
+import { createServer, request } from 'node:https'
 import { text } from 'node:stream/consumers'
-import { createAuthority, createKey, issueCertificate, tlsOptionsOf } from '@cluster/pki'
+import { checkAccess } from '@cluster/auth'
+import { createAuthority, issueClientCertificate, issueServerCertificate, readPeer } from '@cluster/pki'
 
 const authority = await createAuthority({ subject: 'example root' })
-const [webKey, annKey] = [await createKey(), await createKey()]
-const web = await issueCertificate(authority, { profile: 'server', subject: 'web', names: ['localhost'], key: webKey })
-const ann = await issueCertificate(authority, { profile: 'client', subject: 'ann', key: annKey })
+const web = await issueServerCertificate(authority, { names: ['localhost', '127.0.0.1'] })
+const ann = await issueClientCertificate(authority, { subject: 'ann', role: 'reader' })
 
+const roles = { reader: { read: ['/*'] }, writer: { read: ['/*'], write: ['/notes/*'] } }
+const server = createServer(web, (incoming, response) => {
+  const peer = readPeer(incoming.socket)
+  const action = incoming.method === 'GET' ? 'read' : 'write'
+  const { allowed, reason } = checkAccess(roles, { role: peer?.role, action, key: incoming.url ?? '/' })
+  response.writeHead(allowed ? 200 : 403).end(`${peer?.name}: ${reason}`)
+})
 const port = Number(process.env['PORT'] ?? 8443)
-const server = createServer(tlsOptionsOf(authority, web, webKey), (_, response) => response.end('hello'))
-await once(server.listen(port, 'localhost'), 'listening')
+await once(server.listen(port, '127.0.0.1'), 'listening')
 
-const [response] = await once(get(`https://localhost:${port}`, tlsOptionsOf(authority, ann, annKey)), 'response')
-console.log(`${web.subject} says ${await text(response)} to ${ann.subject}`)
+for (const method of ['GET', 'PUT']) {
+  const [response] = await once(request(`https://127.0.0.1:${port}/notes/1`, { ...ann, method }).end(), 'response')
+  console.log(method, response.statusCode, await text(response))
+}
 server.close()

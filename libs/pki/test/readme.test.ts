@@ -59,5 +59,5 @@ it('tlsOptionsOf refuses revocation lists under Deno, which would ignore them', 
   expect(() => tlsOptionsOf(authority, own, key, { revocationLists })).toThrow('Deno ignores')
 })
 
-it('the example of an intermediate CA prints what the README says', () =>
-  expectReadmeExample(import.meta.url, 'readme-intermediate-example.ts'))
+it('the example of a revocation prints what the README says', () =>
+  expectReadmeExample(import.meta.url, 'readme-revoke-example.ts'))

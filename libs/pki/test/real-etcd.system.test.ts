@@ -11,9 +11,9 @@ import {
   issueCertificate,
   type KeyType,
   type ProfileName,
-  renderChain,
   renderKey,
 } from '@cluster/pki'
+import { renderChain } from '@cluster/pki/internal'
 import { etcdSkipReason } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { expect, it } from 'vitest'

@@ -6,7 +6,7 @@
 export type { Random } from '@cluster/prelude'
 export type { Configuration, ConfigurationChange, MemberChange } from './configuration.ts'
 export type { Entry, HardState, MemberId } from './entry.ts'
-export { isRaftError, type RaftError, type RaftErrorCode } from './errors.ts'
+export { isRaftError, RaftError, type RaftErrorCode } from './errors.ts'
 export type { InstallSnapshot, Message } from './message.ts'
 export type { ProposalRefusalReason, ProposalResult } from './proposal.ts'
 export { Raft, type RaftOptions, type RaftStatus } from './raft.ts'

@@ -17,7 +17,7 @@ export {
 } from './allocate.ts'
 export { allocateSubnets } from './allocate-subnets.ts'
 export type { ConfigProblem } from './config-fields.ts'
-export { type AllocationErrorCode, isSubnetError, type SubnetError, type SubnetErrorCode } from './errors.ts'
+export { type AllocationErrorCode, isSubnetError, SubnetError, type SubnetErrorCode } from './errors.ts'
 export { type Ip4, type Ip6, type Net4, type Net6, parseIp4 } from './ip-net.ts'
 export {
   encodeLeaseAttributes,

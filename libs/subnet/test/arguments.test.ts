@@ -47,5 +47,7 @@ it.each(cases)('%s names a wrong %s', async (name, argument, ...values) => {
 })
 
 it('has a case for every public function', () => {
-  expect(new Set([...cases.map(([name]) => name), 'isSubnetError'])).toEqual(new Set(Object.keys(subnet)))
+  expect(new Set([...cases.map(([name]) => name), 'isSubnetError', 'SubnetError'])).toEqual(
+    new Set(Object.keys(subnet)),
+  )
 })

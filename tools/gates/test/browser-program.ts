@@ -1,6 +1,7 @@
 /** A little of each library that promises to run in a browser; runs in one, and in Node to be compared. */
 
-import { decideAccess, etcdV2Rules, userToPrincipal } from '@cluster/auth'
+import { decideAccess } from '@cluster/auth'
+import { etcdV2Rules, userToPrincipal } from '@cluster/auth/internal'
 import { createFetchFleetClient } from '@cluster/fleet-api'
 import { predict, toClusterMirror, toFleetSnapshot } from '@cluster/fleet-ops/internal'
 import { createStore } from '@cluster/kv-store'

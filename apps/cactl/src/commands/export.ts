@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { booleanFlag, stringFlag } from '@cluster/cli'
-import { encodePkcs12, PkiError, readKey, renderCfsslOutput, renderKey } from '@cluster/pki'
+import { PkiError, readKey, renderKey } from '@cluster/pki'
+import { encodePkcs12, renderCfsslOutput } from '@cluster/pki/internal'
 import { listedChoiceFlag, nameArgument } from '../arguments.ts'
 import { type CactlContext, defineCactlCommand } from '../context.ts'
 import { renderTar } from '../tar.ts'

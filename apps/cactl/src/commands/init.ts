@@ -1,14 +1,6 @@
 import { listFlag, stringFlag } from '@cluster/cli'
-import {
-  type Authority,
-  authorityFromCertificate,
-  createAuthority,
-  type NameConstraints,
-  PkiError,
-  readCertificates,
-  readKey,
-} from '@cluster/pki'
-import { readPkiFile } from '@cluster/pki/internal'
+import { type Authority, createAuthority, type NameConstraints, PkiError, readKey } from '@cluster/pki'
+import { authorityFromCertificate, readCertificates, readPkiFile } from '@cluster/pki/internal'
 import {
   alreadyExistsError,
   keyFlags,

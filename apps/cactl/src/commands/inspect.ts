@@ -1,6 +1,6 @@
 import { printJson, renderTable } from '@cluster/cli'
-import { type Certificate, readCertificateRole, renderName } from '@cluster/pki'
-import { describeKey } from '@cluster/pki/internal'
+import type { Certificate } from '@cluster/pki'
+import { describeKey, readCertificateRole, renderName } from '@cluster/pki/internal'
 import { escapeInvisibleChars } from '@cluster/prelude'
 import { nameArgument, reportFormatFlag } from '../arguments.ts'
 import { defineCactlCommand } from '../context.ts'

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { listFlag, stringFlag } from '@cluster/cli'
-import { createCsr, createKey, readCfsslRequest } from '@cluster/pki'
+import { createCsr, createKey } from '@cluster/pki'
+import { readCfsslRequest } from '@cluster/pki/internal'
 import {
   alreadyExistsError,
   keyFlags,

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { type FlagValues, stringFlag } from '@cluster/cli'
-import { PkiError, type Profile, type ProfileName, profiles, readCfsslProfile, readCsr, signCsr } from '@cluster/pki'
-import { readPkiFile } from '@cluster/pki/internal'
+import { PkiError, type Profile, type ProfileName, readCsr, signCsr } from '@cluster/pki'
+import { profiles, readCfsslProfile, readPkiFile } from '@cluster/pki/internal'
 import { alreadyExistsError, dayMs, lifetimeFlags, lifetimeFromFlags, nameArgument } from '../arguments.ts'
 import { defineCactlCommand } from '../context.ts'
 

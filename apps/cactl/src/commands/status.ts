@@ -1,5 +1,5 @@
 import { printJson } from '@cluster/cli'
-import type { DepotEntry } from '@cluster/pki/files'
+import type { DepotEntry } from '@cluster/pki/internal'
 import { dayMs, reportFormatFlag } from '../arguments.ts'
 import { defineCactlCommand } from '../context.ts'
 

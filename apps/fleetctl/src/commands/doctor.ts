@@ -2,15 +2,8 @@
 import { defineCommand, exitCodes, type Invocation, printJson } from '@cluster/cli'
 import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError, urlHostname } from '@cluster/http'
 import { checkHost, createLocalHostProbe, type HostCheckResult } from '@cluster/machine-setup'
-import {
-  type Certificate,
-  check,
-  readCertificate,
-  readCertificates,
-  readRevocationLists,
-  renderName,
-  type TlsKeyPurpose,
-} from '@cluster/pki'
+import { type Certificate, check, readCertificate, readRevocationLists, type TlsKeyPurpose } from '@cluster/pki'
+import { readCertificates, renderName } from '@cluster/pki/internal'
 import { describeError } from '@cluster/prelude'
 import { isClusterMachine, mayUseContext, withLocalContext } from '../choose-context.ts'
 import type { CommandContext } from '../context.ts'

@@ -1,5 +1,6 @@
 /** Predicts fleetd's authorization decision for a user, like `kubectl auth can-i`. */
-import { decideAccess, type FleetAccess, fleetAccessRules } from '@cluster/auth'
+import { decideAccess } from '@cluster/auth'
+import { type FleetAccess, fleetAccessRules } from '@cluster/auth/internal'
 import type { FleetAccessRules } from '@cluster/fleet-api'
 import { groupOf } from '@cluster/rollout'
 import { parseFleetName, withDefaultServiceSuffix } from '@cluster/unit-file/internal'

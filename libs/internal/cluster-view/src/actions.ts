@@ -1,5 +1,5 @@
 /** The changes that a user interface can ask for. Each is also a `fleetctl` command. */
-import { type FleetAccess, fleetAccessRules } from '@cluster/auth'
+import { type FleetAccess, fleetAccessRules } from '@cluster/auth/internal'
 import type { FleetRebalancePlan } from '@cluster/fleet-api'
 import { parseFleetName } from '@cluster/unit-file/internal'
 

@@ -2,7 +2,8 @@
 
 import { createHash, randomBytes } from 'node:crypto'
 import { fetchServerCertificates, isIpAddress, urlHostname } from '@cluster/http'
-import { readCertificate, readCertificates } from '@cluster/pki'
+import { readCertificate } from '@cluster/pki'
+import { readCertificates } from '@cluster/pki/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetClient } from './client.ts'
 import type { ConnectionOptions } from './connect.ts'

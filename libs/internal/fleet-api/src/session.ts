@@ -1,8 +1,8 @@
 /** The client of a logged-in user. It fails over between the members, and follows changes of members, CAs and CRLs. */
 
 import { createHttpClient, type HttpClient, systemErrorCode } from '@cluster/http'
-import { type Certificate, readCertificates, readRevocationLists } from '@cluster/pki'
-import { isCrlIssuedBy, joinPem } from '@cluster/pki/internal'
+import { type Certificate, readRevocationLists } from '@cluster/pki'
+import { isCrlIssuedBy, joinPem, readCertificates } from '@cluster/pki/internal'
 import { createHandle, type Handle, systemClock } from '@cluster/prelude'
 import { createFleetClient, type FleetClient } from './client.ts'
 import { type ConnectionOptions, createHttpTransport } from './connect.ts'

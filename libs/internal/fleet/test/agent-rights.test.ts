@@ -1,5 +1,5 @@
 /** An honest agent needs no more than `agentRights`. If this fails after a new key was added, its declaration needs `agentMay`. */
-import { authorizeAgentRequest, type StoreRequest } from '@cluster/auth'
+import { authorizeAgentRequest, type StoreRequest } from '@cluster/auth/internal'
 import type { Precondition } from '@cluster/kv'
 import type { ModelKv } from '@cluster/testing'
 import { sleepServiceText, startCluster } from '@cluster/testing/support/api-cluster'

@@ -4,7 +4,8 @@
  */
 import { setImmediate } from 'node:timers/promises'
 import { createSecureContext, type SecureContextOptions, type TLSSocket, type TLSSocketOptions } from 'node:tls'
-import { type Certificate, commonNameOf, readCertificateRole } from '@cluster/pki'
+import type { Certificate } from '@cluster/pki'
+import { commonNameOf, readCertificateRole } from '@cluster/pki/internal'
 import type { Logger } from '@cluster/prelude'
 import { everySecond, reverifyIntervalMs } from './every-second.ts'
 import { handshakeLimits } from './limits.ts'

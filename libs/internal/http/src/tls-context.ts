@@ -12,15 +12,12 @@ import {
   type CertificateFinding,
   type CertificateFindingKind,
   check,
-  commonNameOf,
   type RevocationList,
   readCertificate,
-  readCertificates,
   readRevocationLists,
-  renderName,
   type TlsKeyPurpose,
 } from '@cluster/pki'
-import { matchesHostname, renderTrustStore } from '@cluster/pki/internal'
+import { commonNameOf, matchesHostname, readCertificates, renderName, renderTrustStore } from '@cluster/pki/internal'
 import { describeError, getOrCreate, type Logger, silentLogger } from '@cluster/prelude'
 import { screenedCipherSuites } from './handshake-screen.ts'
 import { toDerCertificateChain } from './peer-chain.ts'

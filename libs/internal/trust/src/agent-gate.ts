@@ -5,7 +5,7 @@ import {
   authorizeAgentRequest,
   createAgentStorageQuota,
   type StoreRequest,
-} from '@cluster/auth'
+} from '@cluster/auth/internal'
 import type { HttpPeer } from '@cluster/http'
 import { follow, type Kv } from '@cluster/kv'
 import { allowManyListeners, type ByteString, byteStringOf, type Clock, decodeUtf8ByteString } from '@cluster/prelude'

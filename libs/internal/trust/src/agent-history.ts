@@ -3,7 +3,7 @@
  * "fleetctl cluster join" removes its file, which lets the agent follow whatever the token's cluster has.
  */
 import { urlHostname } from '@cluster/http'
-import { isIssuedBy } from '@cluster/pki'
+import { isIssuedBy } from '@cluster/pki/internal'
 import type { Clock, Logger } from '@cluster/prelude'
 import { createSerialQueue } from '@cluster/prelude'
 import { TrustError } from './errors.ts'

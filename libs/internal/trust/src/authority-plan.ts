@@ -1,6 +1,12 @@
 /** What the CA has to do next for one machine, and which machines a rotation waits for. Pure. */
-import { type Certificate, isIssuedBy, type MachineRole, readCertificate, readCertificateRole } from '@cluster/pki'
-import { computeKeyIdentifier, isMachineRole } from '@cluster/pki/internal'
+import { type Certificate, readCertificate } from '@cluster/pki'
+import {
+  computeKeyIdentifier,
+  isIssuedBy,
+  isMachineRole,
+  type MachineRole,
+  readCertificateRole,
+} from '@cluster/pki/internal'
 import { addressInCertificate, expiryOf, hasTooManyCertificates } from './ledger.ts'
 import type { Credential, MachineRecord } from './records.ts'
 import type { MachineReport } from './report.ts'

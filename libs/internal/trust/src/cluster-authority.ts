@@ -3,15 +3,8 @@
  * compare-and-swap. What follows from a change, such as a new CRL, is the work of `authority-loop.ts`.
  */
 import type { KeyObject } from 'node:crypto'
-import {
-  type Certificate,
-  type MachineRole,
-  type RevocationList,
-  readCertificate,
-  readCsr,
-  readRevocationLists,
-} from '@cluster/pki'
-import { computeKeyIdentifier } from '@cluster/pki/internal'
+import { type Certificate, type RevocationList, readCertificate, readCsr, readRevocationLists } from '@cluster/pki'
+import { computeKeyIdentifier, type MachineRole } from '@cluster/pki/internal'
 import type { Clock } from '@cluster/prelude'
 import { createSerialQueue } from '@cluster/prelude'
 import { type Applicant, checkAddressScope, checkIdIsFree, refusal, useToken, verifyToken } from './admission.ts'

@@ -3,12 +3,11 @@ import {
   type Certificate,
   type CertificateRequest,
   createRevocationList,
-  type MachineRole,
   type RevocationList,
   renewCertificate,
   signCsr,
 } from '@cluster/pki'
-import { hasIssuerName, isCrlIssuedBy } from '@cluster/pki/internal'
+import { hasIssuerName, isCrlIssuedBy, type MachineRole } from '@cluster/pki/internal'
 import { type Keyring, validFrom } from './keyring.ts'
 import type { Issuance } from './ledger.ts'
 import type { IssuedCertificate } from './records.ts'

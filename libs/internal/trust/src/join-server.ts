@@ -1,6 +1,6 @@
 /** The join endpoint: a machine presents a token, has its ports checked, and gets a certificate. */
 
-import { rateLimitKeyForAddress } from '@cluster/auth'
+import { rateLimitKeyForAddress } from '@cluster/auth/internal'
 import { type Handler, type HttpResponse, jsonResponse, probeTcpPort, readJson, textResponse } from '@cluster/http'
 import { joinPem } from '@cluster/pki/internal'
 import { type Clock, describeError, isClusterError } from '@cluster/prelude'

@@ -3,16 +3,8 @@
  * with ECDH-ES, RFC 7516), so neither the store nor a file holds them in clear.
  */
 import { createPublicKey, type KeyObject, randomBytes } from 'node:crypto'
-import {
-  type Authority,
-  authorityFromCertificate,
-  type Certificate,
-  createAuthority,
-  readCertificate,
-  readKey,
-  renderKey,
-} from '@cluster/pki'
-import { computeKeyIdentifier } from '@cluster/pki/internal'
+import { type Authority, type Certificate, createAuthority, readCertificate, readKey, renderKey } from '@cluster/pki'
+import { authorityFromCertificate, computeKeyIdentifier } from '@cluster/pki/internal'
 import * as v from 'valibot'
 import { type CaRecord, parseRecord } from './records.ts'
 import { signTrustBundle } from './trust-bundle.ts'

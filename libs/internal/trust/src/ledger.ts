@@ -1,5 +1,6 @@
 /** Changes to the CA's record of one machine. All are pure; the caller stores the result. */
-import type { Certificate, MachineRole } from '@cluster/pki'
+import type { Certificate } from '@cluster/pki'
+import type { MachineRole } from '@cluster/pki/internal'
 import { computeKeyIdentifier } from '@cluster/pki/internal'
 import type { Credential, IssuedCertificate, MachineRecord } from './records.ts'
 

@@ -7,14 +7,12 @@ import { isDeepStrictEqual } from 'node:util'
 import {
   type Certificate,
   check,
-  isIssuedBy,
   type RevocationList,
   readCertificate,
-  readCertificates,
   readKey,
   readRevocationLists,
 } from '@cluster/pki'
-import { hasIssuerName, isCrlIssuedBy, parsingFile } from '@cluster/pki/internal'
+import { hasIssuerName, isCrlIssuedBy, isIssuedBy, parsingFile, readCertificates } from '@cluster/pki/internal'
 import type { LocalAuthority, MachineCredentialStorage } from './storage.ts'
 import { parsePemOrEmpty, verifyTrustBundle } from './trust-bundle.ts'
 

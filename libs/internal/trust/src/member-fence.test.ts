@@ -1,8 +1,8 @@
 /** The protocol between machines with real certificates. Stores, files and the network are in memory. */
 import type { HttpClient } from '@cluster/http'
 import { type KvEntry, toRevision } from '@cluster/kv'
-import { createCsr, createKey, type MachineRole, renderKey } from '@cluster/pki'
-import { joinPem } from '@cluster/pki/internal'
+import { createCsr, createKey, renderKey } from '@cluster/pki'
+import { joinPem, type MachineRole } from '@cluster/pki/internal'
 import { createHandle, ok, silentLogger } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it, onTestFinished } from 'vitest'

@@ -5,8 +5,7 @@
  */
 import { type Handler, readText, textResponse } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
-import { isIssuedBy } from '@cluster/pki'
-import { computeKeyIdentifier } from '@cluster/pki/internal'
+import { computeKeyIdentifier, isIssuedBy } from '@cluster/pki/internal'
 import type { Clock, Logger } from '@cluster/prelude'
 import { msUntilWholeSecond } from '@cluster/prelude'
 import type { TrustError } from './errors.ts'

@@ -4,8 +4,8 @@
  * in RFC 4210 §4.4. They are the trust bundles of the rotations' first steps.
  */
 import { type KeyObject, sign, verify } from 'node:crypto'
-import { type Certificate, isIssuedBy, readCertificate, readCertificateRole, readCertificates } from '@cluster/pki'
-import { isMachineRole } from '@cluster/pki/internal'
+import { type Certificate, readCertificate } from '@cluster/pki'
+import { isIssuedBy, isMachineRole, readCertificateRole, readCertificates } from '@cluster/pki/internal'
 import { tryOrUndefined } from '@cluster/prelude'
 import * as v from 'valibot'
 import type { ParsedMachineCredentials } from './machine-trust.ts'

@@ -3,7 +3,8 @@
  * token can be listed and cancelled, and a copy of the store contains none.
  */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto'
-import { type Certificate, type MachineRole, PkiError } from '@cluster/pki'
+import { type Certificate, PkiError } from '@cluster/pki'
+import type { MachineRole } from '@cluster/pki/internal'
 
 /** A parsed token. Send `secret` to `url` only after the server has presented a CA with one of the `fingerprints`. */
 export type JoinToken = {

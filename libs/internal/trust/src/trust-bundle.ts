@@ -1,8 +1,8 @@
 /** The trust bundle: the list of CAs that machines should trust, signed by the oldest CA in it. */
 
 import { type KeyObject, sign, verify } from 'node:crypto'
-import { type Certificate, readCertificates } from '@cluster/pki'
-import { joinPem } from '@cluster/pki/internal'
+import type { Certificate } from '@cluster/pki'
+import { joinPem, readCertificates } from '@cluster/pki/internal'
 import { tryOrUndefined } from '@cluster/prelude'
 
 /** One line with the signature in base64, then the CA certificates. `key` belongs to the first CA. */

@@ -5,8 +5,7 @@
 
 import { trustStoreKeyPaths } from '@cluster/auth/internal'
 import { follow, type Key, type Kv, type KvEntry } from '@cluster/kv'
-import { isIssuedBy } from '@cluster/pki'
-import { joinPem } from '@cluster/pki/internal'
+import { isIssuedBy, joinPem } from '@cluster/pki/internal'
 import type { Clock, Logger, Random } from '@cluster/prelude'
 import { createSerialQueue, createTrigger } from '@cluster/prelude'
 import { createFailureLog } from './failure-log.ts'

@@ -1,6 +1,7 @@
 /** The state of certificates, the CA and backups, from the keys that every machine may read. */
 import type { KvEntry } from '@cluster/kv'
-import { type MachineRole, readRevocationLists } from '@cluster/pki'
+import { readRevocationLists } from '@cluster/pki'
+import type { MachineRole } from '@cluster/pki/internal'
 import { holdsUpRotation, usesLatest, verifyReport } from './authority-plan.ts'
 import { emptyRecord, expiryOf, withCertificate } from './ledger.ts'
 import { type ParsedMachineCredentials, readMachineCredentials } from './machine-trust.ts'

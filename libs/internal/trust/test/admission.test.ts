@@ -1,4 +1,5 @@
-import { createCsr, createKey, readCertificateRole } from '@cluster/pki'
+import { createCsr, createKey } from '@cluster/pki'
+import { readCertificateRole } from '@cluster/pki/internal'
 import { type ClusterAuthority, readJoinToken } from '@cluster/trust'
 import { expect, it } from 'vitest'
 import { createTestCluster, dayMs, tokenOf } from './test-cluster.ts'

@@ -1,12 +1,6 @@
 /** Authorizes requests: checks their credentials against the store's users and roles (docs/rules/etcd-v2.md §4.2). */
-import {
-  decideAccess,
-  etcdV2Rules,
-  type Principal,
-  parseAuthorization,
-  type User,
-  userToPrincipal,
-} from '@cluster/auth'
+import { decideAccess, type Principal } from '@cluster/auth'
+import { etcdV2Rules, parseAuthorization, type User, userToPrincipal } from '@cluster/auth/internal'
 import type { Exchange, HttpPeer } from '@cluster/http'
 import { type ByteString, decodeUtf8ByteString } from '@cluster/prelude'
 import type { AuthorizationResult, Authorizer, RequiredAccess } from '../http/api-ports.ts'

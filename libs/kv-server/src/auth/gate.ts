@@ -2,7 +2,7 @@
  * Access limits that the embedding program sets for some clients. The filter sees a request after parsing, exactly as
  * the store will perform it, so the spelling of paths and fields cannot bypass it.
  */
-import type { StoreRequest } from '@cluster/auth'
+import type { StoreRequest } from '@cluster/auth/internal'
 import type { Exchange } from '@cluster/http'
 import type { CompareCondition, Store, StoreCommand, StorePath } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'

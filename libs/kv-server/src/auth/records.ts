@@ -1,6 +1,14 @@
 /** Users, roles and the auth flag in the store, below `/2`, in etcd's form (docs/rules/etcd-v2.md §4.1). */
-import { type KeyPatterns, type Permissions, type Role, rootRole, type User, withRootRole } from '@cluster/auth'
-import { noPermissions, rootUserName } from '@cluster/auth/internal'
+import {
+  type KeyPatterns,
+  noPermissions,
+  type Permissions,
+  type Role,
+  rootRole,
+  rootUserName,
+  type User,
+  withRootRole,
+} from '@cluster/auth/internal'
 import {
   escapeGoJson,
   type FieldReader,

@@ -1,6 +1,5 @@
 /** `/v2/auth/enable`: shows whether auth is on, and switches it (docs/rules/etcd-v2.md §4.3). */
-import { defaultGuestRole } from '@cluster/auth'
-import { guestRoleName, rootUserName } from '@cluster/auth/internal'
+import { defaultGuestRole, guestRoleName, rootUserName } from '@cluster/auth/internal'
 import { authEnabledKey, renderRole, rolePath } from '../auth/records.ts'
 import {
   type AuthApiResponse,

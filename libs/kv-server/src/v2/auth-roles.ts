@@ -1,6 +1,5 @@
 /** `/v2/auth/roles`: list, show, create, change and delete roles (docs/rules/etcd-v2.md §4.3). */
-import { type Role, type RoleUpdateError, updateRole } from '@cluster/auth'
-import { hasNoPatterns, rootUserName } from '@cluster/auth/internal'
+import { hasNoPatterns, type Role, type RoleUpdateError, rootUserName, updateRole } from '@cluster/auth/internal'
 import type { ByteString } from '@cluster/prelude'
 import { parseRole, renderRole, rolePath } from '../auth/records.ts'
 import {

@@ -1,6 +1,5 @@
 /** `/v2/auth/users`: list, show, create, change and delete users (docs/rules/etcd-v2.md §4.3). */
-import { type Role, type UserUpdateError, updateUser, withRootRole } from '@cluster/auth'
-import { rootUserName } from '@cluster/auth/internal'
+import { type Role, rootUserName, type UserUpdateError, updateUser, withRootRole } from '@cluster/auth/internal'
 import type { ByteString } from '@cluster/prelude'
 import {
   encodeUser,

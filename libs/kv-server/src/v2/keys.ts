@@ -3,7 +3,7 @@
  * hot path, so plain GET and PUT requests have fast paths.
  */
 
-import { parseAuthorization } from '@cluster/auth'
+import { parseAuthorization } from '@cluster/auth/internal'
 import type { Exchange } from '@cluster/http'
 import type { ReadOptions, StorePath } from '@cluster/kv-store'
 import type { ByteString } from '@cluster/prelude'

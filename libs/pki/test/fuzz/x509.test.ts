@@ -7,11 +7,10 @@ import {
   issueCertificate,
   PkiError,
   readCertificate,
-  readCertificateRole,
   readCsr,
   readRevocationLists,
 } from '@cluster/pki'
-import { describeKey, isCrlIssuedBy } from '@cluster/pki/internal'
+import { describeKey, isCrlIssuedBy, readCertificateRole } from '@cluster/pki/internal'
 import { fuzz } from '@cluster/testing/support/fuzz'
 
 const nameConstraints = { permitted: ['example.org', '10.0.0.0/8'], excluded: ['secret.example.org'] }

@@ -1,6 +1,6 @@
 /** The users and their permissions, by the rules with which fleetd decides. */
 
-import { type FleetAccess, fleetAccessRules } from '@cluster/auth'
+import { type FleetAccess, fleetAccessRules } from '@cluster/auth/internal'
 import type { FleetAccessRules } from '@cluster/fleet-api'
 import { areRolesEnforced, compareNames, rolesOffText } from '@cluster/fleet-ops/internal'
 import { compileFilter } from '../filter.ts'

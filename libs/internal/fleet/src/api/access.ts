@@ -3,14 +3,8 @@
  * on the unix socket has all rights, unless it is a web proxy. The authorization rules are `fleetAccessRules` in `@cluster/auth`.
  */
 
-import {
-  decideAccess,
-  type FleetAccess,
-  fleetAccessRules,
-  type Principal,
-  parseAuthorization,
-  validateFleetRole,
-} from '@cluster/auth'
+import { decideAccess, type Principal } from '@cluster/auth'
+import { type FleetAccess, fleetAccessRules, parseAuthorization, validateFleetRole } from '@cluster/auth/internal'
 import { getHeader, type HttpRequest } from '@cluster/http'
 import { type Clock, coalesceCalls, decodeUtf8ByteString } from '@cluster/prelude'
 import type { AccessRules, AccessUser } from '../registry/codec.ts'

@@ -1,4 +1,4 @@
-import type { FleetAccess } from '@cluster/auth'
+import type { FleetAccess } from '@cluster/auth/internal'
 import type {
   FleetCertificate,
   FleetClusterInfo,

@@ -3,7 +3,8 @@
  * `credentialsOf`, so the API accepts no credential that is not listed, or that has no end.
  */
 
-import { decideAccess, fleetAccessRules } from '@cluster/auth'
+import { decideAccess } from '@cluster/auth'
+import { fleetAccessRules } from '@cluster/auth/internal'
 import type { RouteResponseBody, Routes } from '@cluster/fleet-api'
 import { createSerialQueue } from '@cluster/prelude'
 import type { AccessRules, AccessUser, CredentialUsage, UserSession } from '../registry/codec.ts'

@@ -4,7 +4,7 @@
  * cannot lock the user out.
  */
 
-import { createFailedLoginTracker, rateLimitKeyForAddress } from '@cluster/auth'
+import { createFailedLoginTracker, rateLimitKeyForAddress } from '@cluster/auth/internal'
 import { createSerialQueue } from '@cluster/prelude'
 import { nodeCrypto } from './node-crypto.ts'
 

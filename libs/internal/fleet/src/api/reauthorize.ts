@@ -1,5 +1,6 @@
 /** Keeps checking the right of a caller whose stream is open. */
-import { decideAccess, type FleetAccess, fleetAccessRules } from '@cluster/auth'
+import { decideAccess } from '@cluster/auth'
+import { type FleetAccess, fleetAccessRules } from '@cluster/auth/internal'
 import type { HttpRequest } from '@cluster/http'
 import { authenticate, reauthorizeEveryMs } from './access.ts'
 import type { ApiContext } from './context.ts'

@@ -3,7 +3,8 @@
  * handler and encodes the reply. Redirects and the texts of 405 are those of the original: docs/rules/fleet.md §8.
  */
 
-import { decideAccess, type FleetAccess, fleetAccessRules, rateLimitKeyForAddress } from '@cluster/auth'
+import { decideAccess } from '@cluster/auth'
+import { type FleetAccess, fleetAccessRules, rateLimitKeyForAddress } from '@cluster/auth/internal'
 import {
   decodeWire,
   defaultBodyBytesMax,

@@ -4,7 +4,7 @@
  * the user until the session expires or is deleted. The registry keeps only the hashes of codes and tokens.
  */
 
-import { validateFleetRole } from '@cluster/auth'
+import { validateFleetRole } from '@cluster/auth/internal'
 import type { AccessRules, AccessUser, UserSession } from '../registry/codec.ts'
 import { agentOnlyDenialMessage, createSecret, denialReply, hashOf, stranger } from './access.ts'
 import type { RouteHandler } from './context.ts'

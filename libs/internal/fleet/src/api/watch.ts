@@ -4,7 +4,8 @@
  * With `details=true`, the events come from `detail-feed.ts`.
  */
 
-import { decideAccess, fleetAccessRules } from '@cluster/auth'
+import { decideAccess } from '@cluster/auth'
+import { fleetAccessRules } from '@cluster/auth/internal'
 import { renderServerSentEvent, type ServerEvent } from '@cluster/fleet-api'
 import { getHeader } from '@cluster/http'
 import { describeError } from '@cluster/prelude'

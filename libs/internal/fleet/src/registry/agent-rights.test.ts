@@ -1,6 +1,11 @@
 import { readFileSync } from 'node:fs'
-import { type AgentAuthContext, authorizeAgentRequest, type StoreRequest } from '@cluster/auth'
-import { agentValueBytesMax, trustStoreKeyPaths } from '@cluster/auth/internal'
+import {
+  type AgentAuthContext,
+  agentValueBytesMax,
+  authorizeAgentRequest,
+  type StoreRequest,
+  trustStoreKeyPaths,
+} from '@cluster/auth/internal'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { agentRights } from './agent-rights.ts'

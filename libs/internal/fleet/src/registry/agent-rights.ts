@@ -1,5 +1,5 @@
 /** The rights of an agent in the store, derived from the declarations in `keys.ts`. docs/security.md shows the same table. */
-import type { AgentStorePermission } from '@cluster/auth'
+import type { AgentStorePermission } from '@cluster/auth/internal'
 import { agentNonRegistryPermissions, trustStoreKeyPaths } from '@cluster/auth/internal'
 import { keyDeclarations, registryDirectories } from './keys.ts'
 

@@ -4,7 +4,7 @@
  * the store (`agent-rights.ts`), which changes wake a controller, and `ClusterView.records`.
  */
 
-import type { AgentAuthContext, AgentStorePermission } from '@cluster/auth'
+import type { AgentAuthContext, AgentStorePermission } from '@cluster/auth/internal'
 import { err, excerpt, ok, type Result } from '@cluster/prelude'
 import * as applicationCodecs from './application-codecs.ts'
 import * as codec from './codec.ts'

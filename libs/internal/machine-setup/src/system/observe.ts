@@ -7,7 +7,8 @@ import { defaultConfigFile, defaultStoreEndpoint, isFleetApiError } from '@clust
 import { fetchServerCertificates, holdTcpPorts, readTlsFiles } from '@cluster/http'
 import { connectEtcd2, createV2Api } from '@cluster/kv-client'
 import { dumpVersionMax } from '@cluster/kv-server/internal/restore'
-import { readCertificate, readCertificateRole } from '@cluster/pki'
+import { readCertificate } from '@cluster/pki'
+import { readCertificateRole } from '@cluster/pki/internal'
 import { err, isClusterError, ok, type Result, systemRandom, tryOrUndefined } from '@cluster/prelude'
 import {
   addressInCertificate,
