@@ -4,7 +4,7 @@
  * @packageDocumentation
  */
 
-export { type ArgumentRule, argumentRules, createArgumentChecker } from './argument-checker.ts'
+export { type ArgumentChecker, type ArgumentRule, argumentRules, createArgumentChecker } from './argument-checker.ts'
 export { assert, InvariantError } from './assert.ts'
 export { type Backoff, backoffMs, jitteredBackoffMs } from './backoff.ts'
 export type { Brand } from './brand.ts'

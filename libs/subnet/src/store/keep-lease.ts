@@ -36,7 +36,7 @@ export const isLeaseTrusted = (context: Context, lease: HeldLease): boolean =>
   remainingMs(context, lease, trustedFraction) > 0
 
 /** Renews a lease until it is lost or `stop` is called. `signal` fires then, and `stop` resolves when the loops have ended. */
-export function keepLease(context: Context, acquired: HeldLease) {
+export function keepLease(context: Context, acquired: HeldLease): { signal: AbortSignal; stop: () => Promise<void> } {
   const { clock, ttlSeconds } = context
   const subnet = describeSubnet(acquired.subnet)
   let lastError: unknown
