@@ -40,6 +40,7 @@ export const soakParts = [
     round: (seed) => [...conformance, 'differential-v3', `--seed=${seed}`, '--requests=4000'],
   },
   { name: 'kill', needs: [], round: (seed) => [...conformance, 'kill', `--seed=${seed}`, '--kills=10'] },
+  { name: 'embedded', needs: [], round: () => [...vitest, 'tools/chaos/test/embedded-store.test.ts'] },
   {
     name: 'chaos',
     needs: ['lab'],

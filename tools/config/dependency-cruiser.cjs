@@ -144,7 +144,7 @@ module.exports = {
           tests,
           '^libs/replica/src/(threads/|transport/|open-replica\\.ts$|worker\\.ts$)',
           '^libs/kv-server/src/(auth/passwords-(thread|worker)\\.ts$|open-store\\.ts$|restore\\.ts$|server\\.ts$|worker\\.ts$)',
-          // `internal/backups`: the files of kvd and of etcd, which kvctl reads and writes.
+          // The files of kvd and of etcd, which kvctl reads and writes.
           '^libs/kv-server/src/(etcd-files/|(backups|data-directory|convert-restored-directory|input-file)\\.ts$)',
           // The gRPC services: their handlers are written against etcd's messages.
           '^libs/kv-server/src/v3/',

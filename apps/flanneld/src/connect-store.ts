@@ -1,7 +1,8 @@
 /** Creates the store client from the configuration: TLS files, password and endpoints. */
 import { readFile } from 'node:fs/promises'
 import { defaultCrlFileForCa, readReloadableTlsFiles } from '@cluster/http'
-import { connectEtcd, type EtcdApiVersionFile, type EtcdStore } from '@cluster/kv-client'
+import { connectEtcd, type EtcdStore } from '@cluster/kv-client'
+import type { EtcdApiVersionFile } from '@cluster/kv-client/internal'
 import type { Logger } from '@cluster/prelude'
 import type { StoreConfig } from './config.ts'
 import { FlanneldError } from './errors.ts'

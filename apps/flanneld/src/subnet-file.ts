@@ -8,7 +8,7 @@ import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { SubnetFile } from '@cluster/flannel'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
-import type { EtcdApiVersionFile } from '@cluster/kv-client'
+import type { EtcdApiVersionFile } from '@cluster/kv-client/internal'
 import type { NetworkSubnetFile } from './config.ts'
 
 /** Reads, writes and removes one network's subnet file (such as subnet.env) on disk. */

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { jsonResponse, readText, readTlsFiles, serve } from '@cluster/http'
-import { openStore } from '@cluster/kv-server'
+import { openMemberStore } from '@cluster/kv-server/internal'
 import { filesBesideStore, parseFleetConf } from '@cluster/machine-setup'
 import { readCertificate } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
@@ -31,7 +31,7 @@ import { first, fleetctlIn, readOnlyEmptyWorld, second, third } from './world.ts
 
 const done = { exit: 0 }
 const refusal = (text: string) => ({ exit: 1, stderr: expect.stringContaining(text) })
-const openStoreIn = (dir: string) => openStore({ dir, threads: 'none', segmentSizeBytes: 1024 * 1024 })
+const openStoreIn = (dir: string) => openMemberStore({ dir, threads: 'none', segmentSizeBytes: 1024 * 1024 })
 
 function createMachine(id: string, hostName: string) {
   const home = mkdtempSync(join(tmpdir(), 'fleetctl-repair-'))

@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises'
 import type { FleetOptions } from '@cluster/fleet'
-import type { StoreMembersApi } from '@cluster/kv-server'
+import type { StoreMembersApi } from '@cluster/kv-server/internal'
 import { siblingUrl } from '@cluster/trust'
 import type { FleetdConfig } from './config.ts'
 

@@ -20,7 +20,7 @@ import { defaultCrlFileForCa, readReloadableTlsFiles, withGzip } from '@cluster/
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import { splitApiPrefix, withApiPrefix } from '@cluster/kv-client/internal'
-import type { StoreDump, StoreMembersApi } from '@cluster/kv-server'
+import type { StoreDump, StoreMembersApi } from '@cluster/kv-server/internal'
 import { trustFiles } from '@cluster/machine-setup'
 import { describeError, type Logger, systemClock, systemRandom } from '@cluster/prelude'
 import { architectureKey } from '@cluster/scheduler/internal'

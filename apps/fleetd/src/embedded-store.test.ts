@@ -10,8 +10,8 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { configDeclaration, type FleetdConfig } from './config.ts'
 import { openEmbeddedStore } from './embedded-store.ts'
 
-const openStore = vi.hoisted(() => vi.fn())
-vi.mock('@cluster/kv-server', async (original) => ({ ...(await original<object>()), openStore }))
+const openMemberStore = vi.hoisted(() => vi.fn())
+vi.mock('@cluster/kv-server/internal', async (original) => ({ ...(await original<object>()), openMemberStore }))
 
 const [ownPeer, otherPeer] = ['http://127.0.0.1:1', 'http://127.0.0.1:2']
 
@@ -33,7 +33,7 @@ async function prepare() {
   ]
   const disk = { hasRoom: true }
   const replica = { url: 'local', members: { list }, hasRoom: () => disk.hasRoom, revision: () => 7, close: vi.fn() }
-  openStore.mockResolvedValue(replica)
+  openMemberStore.mockResolvedValue(replica)
   writeFileSync(filesBesideStore(join(folder, 'store')).request, 'bootstrap')
   const environment = { FLEET_STORE_DIR: join(folder, 'store'), FLEET_PEERS: ownPeer, FLEET_PEER_ADDRESS: ownPeer }
   const read = await readConfig({ ...configDeclaration, defaultFile: '/nonexistent' }, { argv: [], environment })
@@ -75,7 +75,7 @@ it('a member that uses the others reads their states at their client ports, if t
 
 it('the store compacts v3 history that is older than five minutes', async () => {
   await (await prepare()).open()
-  expect(openStore.mock.lastCall).toMatchObject([
+  expect(openMemberStore.mock.lastCall).toMatchObject([
     { v3: { autoCompaction: { mode: 'periodic', retentionMs: 300_000 } } },
   ])
 })
@@ -83,7 +83,7 @@ it('the store compacts v3 history that is older than five minutes', async () => 
 it('agents reach only the configured shared prefixes', async () => {
   await (await prepare()).open({ agentSharedPrefixes: ['/mine'] })
   const peer = { kind: 'tcp', certificate: { role: { role: 'agent', holder: 'b' } } }
-  const authorize = openStore.mock.lastCall?.[0].gate({ peer, method: 'GET' })
+  const authorize = openMemberStore.mock.lastCall?.[0].gate({ peer, method: 'GET' })
   const refusalOf = (key: string) => authorize({ kind: 'read', key }, {})
   expect(refusalOf('/mine/a')).toBeUndefined()
   expect(refusalOf('/services/a')).toBeDefined()
@@ -92,7 +92,7 @@ it('agents reach only the configured shared prefixes', async () => {
 it('a backup is made only from a replica that has applied every write', async () => {
   const { open, replica } = await prepare()
   let isCurrent = false
-  openStore.mockResolvedValue({ ...replica, commitNoOp: async () => isCurrent, dump: () => ({ index: 7 }) })
+  openMemberStore.mockResolvedValue({ ...replica, commitNoOp: async () => isCurrent, dump: () => ({ index: 7 }) })
   const store = await open()
   await expect(store.dump()).rejects.toMatchObject({ code: 'fleet/backup-failed' })
   isCurrent = true
@@ -108,7 +108,7 @@ it('a member still falls back to the others while fleetd shuts down', async () =
 
 it("the daemon's signal ends a start that has not finished", async () => {
   const { open, daemon } = await prepare()
-  openStore.mockImplementation(async ({ signal }: { readonly signal: AbortSignal }) => {
+  openMemberStore.mockImplementation(async ({ signal }: { readonly signal: AbortSignal }) => {
     daemon.abort(new Error('stopped'))
     signal.throwIfAborted()
   })
@@ -137,6 +137,6 @@ it.each([
   writeFileSync(path, request)
   if (isForcedNewCluster) mkdirSync(join(folder, 'store/log'), { recursive: true })
   await open()
-  expect(openStore.mock.lastCall).toMatchObject([{ member: { isForcedNewCluster, joins: undefined } }])
+  expect(openMemberStore.mock.lastCall).toMatchObject([{ member: { isForcedNewCluster, joins: undefined } }])
   expect(existsSync(path)).toBe(false)
 })

@@ -6,8 +6,14 @@ import type { Metrics } from '@cluster/daemon'
 import { agentRights, createKeyspace, FleetError } from '@cluster/fleet'
 import { ensureDirectory } from '@cluster/fs'
 import type { HttpClient } from '@cluster/http'
-import { type EmbeddedStore, openStore, type StoreDump } from '@cluster/kv-server'
-import { hasRaftLog, type OpenReplicaEvents, openStoreWithFallback } from '@cluster/kv-server/internal'
+import {
+  hasRaftLog,
+  type MemberStore,
+  type OpenReplicaEvents,
+  openMemberStore,
+  openStoreWithFallback,
+  type StoreDump,
+} from '@cluster/kv-server/internal'
 import { isClusterError, systemClock } from '@cluster/prelude'
 import { defaultNetworkPrefix } from '@cluster/subnet/internal'
 import { createAgentAuthorizer } from '@cluster/trust'
@@ -82,7 +88,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   const fleetPrefix = createKeyspace(config.etcdKeyPrefix).prefix
   const prefixes = { fleetPrefix, overlayPrefix: defaultNetworkPrefix }
   const rights = [...agentRights, ...sharedPrefixPermissions(config.agentSharedPrefixes)]
-  const open = async ({ onWait, onFatal }: OpenReplicaEvents): Promise<EmbeddedStore> => {
+  const open = async ({ onWait, onFatal }: OpenReplicaEvents): Promise<MemberStore> => {
     ensureStoreDirectory(directory)
     const ended = new AbortController()
     const fail = (error: Error): void => {
@@ -93,8 +99,8 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     const waiting = { log, clock, signal, onWait }
     // "fleetctl machine revoke" finds the store member of a machine by its name, which is the machine's ID.
     const { member, peerPort } = peers === undefined ? {} : await resolveMembership(config, machine, peers, waiting)
-    let opened: EmbeddedStore | undefined
-    const store = await openStore({
+    let opened: MemberStore | undefined
+    const store = await openMemberStore({
       dir: directory,
       readMemberStates: async () => (opened && (await others?.probe(opened))) ?? [],
       serve: listen,
@@ -180,7 +186,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
 }
 
 /** A dump of the local replica, once that has applied every write so far. */
-async function dumpCurrent(local: EmbeddedStore | undefined): Promise<StoreDump> {
+async function dumpCurrent(local: MemberStore | undefined): Promise<StoreDump> {
   if (local !== undefined && (await local.commitNoOp(10_000))) return local.dump()
   throw new FleetError('fleet/backup-failed', "this member's copy of the store is not up to date", {
     hint: 'make the backup on another member, and see "fleetctl status"',

@@ -2,9 +2,8 @@
 import { FleetError, type StoreMembers, watchProbeIntervalMs } from '@cluster/fleet'
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import { createHttpClient } from '@cluster/http'
-import { connectEtcd2, createV2Api, type EtcdConnectOptions } from '@cluster/kv-client'
-import { needsSecondSource } from '@cluster/kv-client/internal'
-import type { EmbeddedStore } from '@cluster/kv-server'
+import { connectEtcd2, createV2Api, type EtcdConnectOptions, needsSecondSource } from '@cluster/kv-client/internal'
+import type { MemberStore } from '@cluster/kv-server/internal'
 import { createMemberDirectory, type StoreWithFallback } from '@cluster/kv-server/internal'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude'
 import type { FleetdConfig } from './config.ts'
@@ -54,13 +53,13 @@ export async function connectOtherMembers(
 
   return {
     kv,
-    async find(local: EmbeddedStore | undefined): Promise<boolean> {
+    async find(local: MemberStore | undefined): Promise<boolean> {
       await directory.refresh(local?.members)
       return directory.otherClientUrls().length > 0
     },
     endpoints,
     /** The states of the members as this one sees them, without asking any of them about another. */
-    probe: async (local: EmbeddedStore) => (await probe(await local.members.list())).states,
+    probe: async (local: MemberStore) => (await probe(await local.members.list())).states,
     /** Why the local store, which has not opened, finds no quorum; `undefined` if enough members answer. */
     async explainWait(): Promise<Error | undefined> {
       const listed = seeds.filter((url) => url !== own).map((url) => ({ id: url, name: '', peerUrls: [url] }))
@@ -68,8 +67,8 @@ export async function connectOtherMembers(
     },
     /** The store's membership for fleet's API. Each member is asked for its own state. */
     membersOf(
-      store: StoreWithFallback<EmbeddedStore>,
-    ): StoreMembers & { readonly listPeers: EmbeddedStore['members']['list'] } {
+      store: StoreWithFallback<MemberStore>,
+    ): StoreMembers & { readonly listPeers: MemberStore['members']['list'] } {
       const healthy = () => (store.usesOthers() ? undefined : store.local()?.members)
       const listPeers = async () => await directory.refresh(healthy())
       return {

@@ -3,7 +3,7 @@
 import { resolve } from 'node:path'
 import { DaemonError } from '@cluster/daemon'
 import { createHttpClient, type ListenAddress, type PeerTls } from '@cluster/http'
-import type { ClusterJoinInfo, ServerOptions, StoreMembersApi } from '@cluster/kv-server'
+import type { ClusterJoinInfo, ServerOptions, StoreMembersApi } from '@cluster/kv-server/internal'
 import { fetchClusterToJoin, hasRaftLog } from '@cluster/kv-server/internal'
 import { filesBesideStore } from '@cluster/machine-setup'
 import { type Clock, ClusterError, isClusterError, type Logger, msUntilWholeSecond } from '@cluster/prelude'
@@ -44,7 +44,7 @@ export function findOwnPeer({
   )
 }
 
-/** The membership options for `openStore`. With an empty data directory, this first looks for an existing cluster. */
+/** The membership options for `openMemberStore`. With an empty data directory, this first looks for an existing cluster. */
 export async function resolveMembership(
   paths: StorePaths,
   name: string,

@@ -24,9 +24,8 @@ import {
   urlHostname,
 } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
-import { connectEtcd2, type EtcdConnectOptions } from '@cluster/kv-client'
-import { splitApiPrefix } from '@cluster/kv-client/internal'
-import type { StoreMembersApi } from '@cluster/kv-server'
+import { connectEtcd2, type EtcdConnectOptions, splitApiPrefix } from '@cluster/kv-client/internal'
+import type { StoreMembersApi } from '@cluster/kv-server/internal'
 import { filesBesideStore, trustFiles } from '@cluster/machine-setup'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude'
 import { defaultNetworkPrefix } from '@cluster/subnet/internal'

@@ -1,7 +1,8 @@
 /** What the store lets the certificate of an agent do, through real clients. */
 import { request } from 'node:https'
 import { text } from 'node:stream/consumers'
-import { type Kv, type PutOptions, toRevision } from '@cluster/kv'
+import type { Kv, PutOptions } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { isClusterError } from '@cluster/prelude'
 import { afterAll, describe, expect, it } from 'vitest'
 import { agentAddress, agentId, fleet, memberId, openAgentStore, overlay } from './agent-store.ts'

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { sharedPrefixPermissions } from '@cluster/auth/internal'
 import { agentRights } from '@cluster/fleet'
 import { connectEtcd } from '@cluster/kv-client'
-import { openStore } from '@cluster/kv-server'
+import { openMemberStore } from '@cluster/kv-server/internal'
 import { createAuthority, createKey, issueCertificate, tlsOptionsOf } from '@cluster/pki'
 import { systemClock } from '@cluster/prelude'
 import { testMachineId } from '@cluster/testing/internal'
@@ -37,7 +37,7 @@ export async function openAgentStore() {
   })
   const dir = mkdtempSync(join(tmpdir(), 'agent-store-'))
   const serve = { kind: 'tcp', host: '127.0.0.1', port: 0 } as const
-  const store = await openStore({ dir, serve, tls: tls.member, gate: agents.gate, threads: 'none' })
+  const store = await openMemberStore({ dir, serve, tls: tls.member, gate: agents.gate, threads: 'none' })
   const closing = new AbortController()
   const tracking = agents.trackUsage(store, closing.signal)
   const clients: AsyncDisposable[] = []

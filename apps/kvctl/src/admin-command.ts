@@ -4,7 +4,7 @@
  */
 
 import { type CommandDeclaration, type Flags, type FlagValues, renderLines } from '@cluster/cli'
-import type { V2Api } from '@cluster/kv-client'
+import type { V2Api } from '@cluster/kv-client/internal'
 import type { KvctlContext } from './command.ts'
 import { defineKvctlCommand } from './define-command.ts'
 import { asServerErrorResponse, kvctlError, printBareErrorMessage } from './failure.ts'

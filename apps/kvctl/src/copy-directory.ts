@@ -5,7 +5,7 @@
  */
 
 import { mkdir, rm } from 'node:fs/promises'
-import { randomClusterAndMemberIds, runThenCloseWal } from '@cluster/kv-server/internal/restore'
+import { randomClusterAndMemberIds, runThenCloseWal } from '@cluster/kv-server/internal'
 import { isClusterError } from '@cluster/prelude'
 import { type InspectedSnapshot, type LogEntry, type LogInspection, openLog, openSnapshots } from '@cluster/wal'
 import { createDataDirectory } from './create-data-directory.ts'

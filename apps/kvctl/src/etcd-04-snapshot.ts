@@ -3,7 +3,7 @@
  * `state` as base64; a checksum line may come first.
  */
 
-import { type EtcdNode, parseEtcdNode, parseEtcdStoreJson } from '@cluster/kv-server/internal/backups'
+import { type EtcdNode, parseEtcdNode, parseEtcdStoreJson } from '@cluster/kv-server/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { ImportedKey } from './imported-keys.ts'
 

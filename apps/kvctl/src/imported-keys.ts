@@ -1,6 +1,6 @@
 /** The keys that `import` writes, in one form for all sources. */
 
-import type { V2Node } from '@cluster/kv-client'
+import type { V2Node } from '@cluster/kv-client/internal'
 import type { Store, StorePath } from '@cluster/kv-store'
 import { decodeUtf8ByteString } from '@cluster/prelude'
 

@@ -1,6 +1,6 @@
 /** The wrapper of the commands that send one request about one key, such as `get`, `set` and `rm`. */
 import type { CommandDeclaration, Flags, FlagValues } from '@cluster/cli'
-import type { V2Api, V2Event } from '@cluster/kv-client'
+import type { V2Api, V2Event } from '@cluster/kv-client/internal'
 import type { KvctlContext } from './command.ts'
 import { defineKvctlCommand } from './define-command.ts'
 import { badArgumentError } from './failure.ts'

@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import { goQuote } from '@cluster/go-text'
 import { type ClientTls, defaultCrlFileForCa, readTlsFiles } from '@cluster/http'
-import { createV2Api, isV2ApiError, type V2Api, type V2LoggedRequest } from '@cluster/kv-client'
+import { createV2Api, isV2ApiError, type V2Api, type V2LoggedRequest } from '@cluster/kv-client/internal'
 import { isClusterError } from '@cluster/prelude'
 import { exitCode, type KvctlContext } from './command.ts'
 import { configuredEndpoints, parseEndpoint, parseLenientEndpoint } from './endpoints.ts'

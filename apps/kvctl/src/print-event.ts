@@ -6,7 +6,7 @@
 
 import { renderLines } from '@cluster/cli'
 import { renderGoJson } from '@cluster/go-text'
-import type { V2Event, V2Node } from '@cluster/kv-client'
+import type { V2Event, V2Node } from '@cluster/kv-client/internal'
 import type { JsonValue } from '@cluster/prelude'
 import type { KvctlContext } from './command.ts'
 

@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { readEtcdDirectory, restoreSnapshot, writeEtcdSnapshot } from '@cluster/kv-server/internal/backups'
+import { readEtcdDirectory, restoreSnapshot, writeEtcdSnapshot } from '@cluster/kv-server/internal'
 import { createMvccStore, createStore } from '@cluster/kv-store'
 import { decodeUtf8ByteString } from '@cluster/prelude'
 import { decodeSnapshotMetadata } from '@cluster/replica/internal'

@@ -1,6 +1,5 @@
 /** Between the two stores of a real etcd, which show nothing of each other: that of the v2 API and that of the v3 API. */
-import { connectEtcd2 } from '@cluster/kv-client'
-import { connectEtcd3 } from '@cluster/kv-client/v3'
+import { connectEtcd2, connectEtcd3 } from '@cluster/kv-client/internal'
 import { etcdSkipReason, startEtcd, type TestEtcd } from '@cluster/testing/support/etcd'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { run } from './run-kvctl.ts'

@@ -8,7 +8,7 @@ function refuse(): never {
 }
 
 it('the v2 client checks the owner of the default endpoints', async () => {
-  using create = vi.spyOn(await import('@cluster/kv-client'), 'createV2Api').mockImplementation(refuse)
+  using create = vi.spyOn(await import('@cluster/kv-client/internal'), 'createV2Api').mockImplementation(refuse)
   await run(['ls'])
   expect(create.mock.lastCall).toMatchObject([{ usesLocalStore: true }])
 })

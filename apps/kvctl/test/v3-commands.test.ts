@@ -7,7 +7,8 @@ import { join } from 'node:path'
 import { memoryIo } from '@cluster/cli'
 import { createEtcdApi, type EtcdApi, prefixRangeEnd } from '@cluster/etcd-api'
 import { createGrpcClient, GrpcError } from '@cluster/grpc'
-import { type OpenStoreOptions, openStore } from '@cluster/kv-server'
+import type { ServerTls } from '@cluster/http'
+import { openServer, type ServerOptions } from '@cluster/kv-server/internal'
 import { systemClock } from '@cluster/prelude'
 import { freePort } from '@cluster/testing/support/free-port'
 import { selfSigned } from '@cluster/testing/support/self-signed'
@@ -16,12 +17,12 @@ import { inspectDataDirectory } from '../src/data-directory.ts'
 import { followChanges } from '../src/v3/mirror.ts'
 import { type RunOptions, run } from './run-kvctl.ts'
 
-async function startStore(options: Partial<OpenStoreOptions> = {}) {
+async function startStore({ tls, ...options }: Partial<ServerOptions> & { readonly tls?: ServerTls } = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'kvctl-v3-'))
-  const serve = { kind: 'tcp', host: '127.0.0.1', port: 0 } as const
-  const store = await openStore({
-    dir: join(folder, 'data'),
-    serve,
+  const address = { kind: 'tcp', host: '127.0.0.1', port: 0 } as const
+  const store = await openServer({
+    directory: join(folder, 'data'),
+    listen: [{ address, tls }],
     threads: 'none',
     segmentSizeBytes: 2 ** 20,
     ...options,
@@ -30,7 +31,7 @@ async function startStore(options: Partial<OpenStoreOptions> = {}) {
     await store.close(0)
     rmSync(folder, { recursive: true })
   })
-  const [url, api] = [store.url ?? '', await store.v3()]
+  const [url, api] = [store.listeners[0]?.url ?? '', (await store.v3()).local]
   const env = { ETCDCTL_ENDPOINTS: url, ETCDCTL_COMMAND_TIMEOUT: '60s', ETCDCTL_DIAL_TIMEOUT: '60s' }
   const kvctl = (words: readonly string[], more: RunOptions = {}) =>
     run(['v3', ...words], { ...more, program: 'kvctl', env: { ...env, ...more.env } })
@@ -263,7 +264,7 @@ describe('snapshot restore', () => {
     await kvctl(['put', 'a', '1'])
     await kvctl(['snapshot', 'save', file])
     await kvctl(['snapshot', 'restore', file, '--data-dir', dir, '--bump-revision', '1000', '--mark-compacted'])
-    const restored = await startStore({ dir })
+    const restored = await startStore({ directory: dir })
     expect(await restored.api.range({ key: Buffer.from('a') })).toMatchObject({ header: { revision: 1002 }, count: 1 })
     expect((await restored.kvctl(['get', 'a', '--rev', '2'])).stderr).toContain('has been compacted')
   })

@@ -20,7 +20,7 @@ async function optionsOf(line: string) {
   if (flags.kind !== 'run') throw new Error(`${line}: ${flags.kind}`)
   const config = parseKvdConfig(flags.settings, () => false)
   if (!config.ok) throw new Error(config.error)
-  const library = await import('@cluster/kv-server')
+  const library = await import('@cluster/kv-server/internal')
   using openServer = vi.spyOn(library, 'openServer').mockRejectedValue(new Error('not opened'))
   using openProxy = vi.spyOn(library, 'openProxy').mockRejectedValue(new Error('not opened'))
   const composed = composeKvd(config.value, {

@@ -14,11 +14,11 @@ import {
   decideMemberOrProxy,
   openProxy,
   openServer,
+  proposalTimeoutMsFor,
   type Server,
   type ServerOptions,
   type StoreProxy,
-} from '@cluster/kv-server'
-import { proposalTimeoutMsFor } from '@cluster/kv-server/internal'
+} from '@cluster/kv-server/internal'
 import { type Clock, describeError, type Logger } from '@cluster/prelude'
 import { ensureAutoTlsCertificate } from './auto-tls.ts'
 import { type KvdConfig, sharesPort } from './config.ts'

@@ -1,7 +1,7 @@
 /** Validates the flags and builds the configuration. Rules and messages: docs/rules/etcd-v2.md §5.1, §6. Pure. */
 
 import { flagName } from '@cluster/cli'
-import type { InitialClusterSource, MemberOrProxyOptions, ProxySettings } from '@cluster/kv-server'
+import type { InitialClusterSource, MemberOrProxyOptions, ProxySettings } from '@cluster/kv-server/internal'
 import {
   findInitialClusterProblem,
   findUrlProblem,

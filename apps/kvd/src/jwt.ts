@@ -1,7 +1,7 @@
 /** Reads the keys of `--auth-token jwt`. A bundle of its own, because it brings jose. */
 import { readFile } from 'node:fs/promises'
 import { DaemonError } from '@cluster/daemon'
-import { createJwtCodec } from '@cluster/kv-server/internal/jwt'
+import { createJwtCodec } from '@cluster/kv-server/internal'
 import type { JwtSettings } from './v3-config.ts'
 
 export const openJwt = async ({ privateKeyFile, publicKeyFile, ...rest }: JwtSettings) =>

@@ -13,7 +13,7 @@ import {
 } from '@cluster/daemon'
 import { ensureDirectory } from '@cluster/fs'
 import { fileDescriptorsMax } from '@cluster/http'
-import type { Server } from '@cluster/kv-server'
+import type { Server } from '@cluster/kv-server/internal'
 import { hasRaftLog } from '@cluster/kv-server/internal'
 import { ClusterError, describeError, isClusterError, type Logger, systemClock } from '@cluster/prelude'
 import { composeKvd } from './compose.ts'

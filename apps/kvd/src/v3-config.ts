@@ -1,6 +1,7 @@
 /** Validates the flags of the v3 API. Pure. */
 import { parseGoDuration } from '@cluster/go-text'
-import type { AutoCompaction, V3Options } from '@cluster/kv-server'
+import type { AutoCompaction } from '@cluster/kv-server'
+import type { V3Options } from '@cluster/kv-server/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { KvdFlagValues } from './flags.ts'
 

@@ -1,8 +1,15 @@
 /** Connects to an etcd, and detects whether to use its v2 or its v3 API. */
 
 import { type Kv, KvError } from '@cluster/kv'
-import { validateAbortSignal } from '@cluster/kv/internal'
-import { createHandle, describeError, isClusterError, systemClock, systemRandom } from '@cluster/prelude'
+import { argumentChecker, portRules, validateAbortSignal } from '@cluster/kv/internal'
+import {
+  createHandle,
+  describeError,
+  argumentRules as is,
+  isClusterError,
+  systemClock,
+  systemRandom,
+} from '@cluster/prelude'
 import { connectEtcd2 } from './connect.ts'
 import type { EtcdConnectOptions, EtcdStore } from './connect-options.ts'
 import { parseEndpoint, splitApiPrefix } from './endpoints.ts'
@@ -31,14 +38,27 @@ export type EtcdApiVersionFile = {
   readonly write: (text: string) => Promise<void>
 }
 
+const optionRules = {
+  endpoints: is.arrayOf(is.string),
+  username: is.optional(is.string),
+  password: is.optional(is.string),
+  tls: is.optional(is.object),
+  socketPath: is.optional(is.string),
+  requestTimeoutMs: is.optional(is.positive),
+  probeMs: is.optional(is.positive),
+  ...portRules,
+}
+
 /**
  * Connects to an etcd or a kvd, by the v2 API if it has one, else by the v3 API. The first successful request decides,
  * and the choice is final, because etcd's two APIs have separate keyspaces. An endpoint that begins with `v2+` or `v3+`
  * chooses the API instead.
  * @throws KvClientError `kv-client/invalid-endpoint`
- * @throws KvError `kv/invalid-key` for an invalid prefix
+ * @throws KvError `kv/invalid-key` for an invalid prefix; `kv/invalid-argument`, which names the option
  */
-export function connectEtcd({ memory, onMemberChange, ...given }: ConnectEtcdOptions): EtcdStore & EtcdMembers {
+export function connectEtcd(settings: ConnectEtcdOptions): EtcdStore & EtcdMembers {
+  argumentChecker.members('options', settings, optionRules)
+  const { memory, onMemberChange, ...given } = settings
   const { api, endpoints: urls } = splitApiPrefix(given.endpoints)
   const options = { ...given, endpoints: urls }
   const v2 = connectEtcd2(options)

@@ -41,14 +41,14 @@ export type EtcdConnectOptions = {
   readonly prefix?: Key
   readonly username?: string | undefined
   readonly password?: string | undefined
-  /** For `https` endpoints; see `readTlsFiles` of `@cluster/http`. */
+  /** For `https` endpoints: the `ca` to trust, and this client's `key` and `cert`, as PEM. */
   readonly tls?: ClientTls | undefined
   /** Connect through this Unix socket, such as the local end of an SSH tunnel. */
   readonly socketPath?: string | undefined
-  /** Timeout for each endpoint, until the response headers and between chunks of the body. Default 1000. */
+  /** Timeout in milliseconds for each endpoint, until the response headers and between chunks of the body. Default 1000. */
   readonly requestTimeoutMs?: number
   /**
-   * How often an idle watch checks that its server is alive. Default 1000. Keep this plus the request timeout well
+   * How often an idle watch checks that its server is alive, in ms. Default 1000. Keep this plus the request timeout well
    * below the TTLs in the store. A server that freezes for longer than a TTL expires keys when it resumes; if the watch
    * did not notice the freeze, its caller would wrongly conclude that the machines behind those keys have died.
    */

@@ -1,6 +1,6 @@
-import { ClusterError } from '@cluster/prelude'
+import { ClusterError, isClusterError } from '@cluster/prelude'
 
-/** Errors in a client's configuration and of `createV2Api`'s requests. The `Kv` port throws `KvError` instead. */
+/** `connectEtcd` throws only `kv-client/invalid-endpoint`; the other codes are kvctl's. The `Kv` methods throw `KvError`. */
 export type KvClientErrorCode =
   /** No endpoint is given, or one is not `http://HOST:PORT` or `https://HOST:PORT`. */
   | 'kv-client/invalid-endpoint'
@@ -15,7 +15,11 @@ export type KvClientErrorCode =
   /** The caller's signal cancelled a request of the v2 API. A write may or may not have happened. */
   | 'kv-client/aborted'
 
-/** A configuration error, or a failed request of `createV2Api`. Recognise it by its code. */
+/** A configuration error, or a failed request of kvctl. Recognise it with `isKvClientError` and by its `code`. */
 export class KvClientError extends ClusterError<KvClientErrorCode> {
   override readonly name: string = 'KvClientError'
 }
+
+/** Whether `error` is a `KvClientError`. Never throws. */
+export const isKvClientError = (error: unknown): error is KvClientError =>
+  isClusterError(error) && error.code.startsWith('kv-client/')

@@ -1,7 +1,7 @@
 /** Converts nodes and events of the v2 API to the entries and events of the `Kv` port. Pure. */
 
-import { type Key, type KvEntry, type KvEvent, toRevision } from '@cluster/kv'
-import { isKeyUnderPrefix } from '@cluster/kv/internal'
+import type { Key, KvEntry, KvEvent } from '@cluster/kv'
+import { isKeyUnderPrefix, toRevision } from '@cluster/kv/internal'
 import type { KeysSuccess, V2Node } from './v2-response.ts'
 
 /** The entries of all leaves below a node. */

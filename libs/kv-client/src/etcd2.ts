@@ -15,7 +15,6 @@ import {
   type Precondition,
   type PutOptions,
   type Revision,
-  toRevision,
 } from '@cluster/kv'
 import {
   ancestorIsValueError,
@@ -25,6 +24,7 @@ import {
   keyIsDirectoryError,
   parseDeleteOptions,
   parsePutOptions,
+  toRevision,
   toWellFormed,
   validateAbortSignal,
   validateWatchArguments,

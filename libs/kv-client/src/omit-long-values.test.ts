@@ -1,4 +1,4 @@
-import { omittedValue } from '@cluster/kv'
+import { omittedValue } from '@cluster/kv/internal'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { omitLongValues } from './omit-long-values.ts'

@@ -1,5 +1,5 @@
 /** Shortens a v2 listing while it is received, so that a few huge values do not make all of it unreadable. */
-import { omittedValue } from '@cluster/kv'
+import { omittedValue } from '@cluster/kv/internal'
 
 const [quote, backslash] = [0x22, 0x5c]
 const replacement = Buffer.from(JSON.stringify(omittedValue))

@@ -1,10 +1,10 @@
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { seededRandom, systemClock } from '@cluster/prelude'
 import { startEtcd } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { expect, it } from 'vitest'
-import { connectEtcd, connectEtcd2 } from '../src/index.ts'
-import { connectEtcd3 } from '../src/v3.ts'
+import { connectEtcd } from '../src/index.ts'
+import { connectEtcd2, connectEtcd3 } from '../src/internal.ts'
 import { memoryOf } from './api-memory.ts'
 
 const ports = { requestTimeoutMs: 20_000, clock: systemClock, random: seededRandom(1) }

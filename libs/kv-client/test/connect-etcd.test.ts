@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { type HttpResponse, jsonResponse, serve, textResponse } from '@cluster/http'
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { seededRandom, silentLogger, systemClock } from '@cluster/prelude'
 import { expect, it, vi } from 'vitest'
 import { connectEtcd } from '../src/index.ts'

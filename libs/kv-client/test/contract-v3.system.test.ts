@@ -3,7 +3,7 @@ import { kvContract } from '@cluster/testing/contracts/kv'
 import { etcdSkipReason } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { describe } from 'vitest'
-import { connectEtcd3 } from '../src/v3.ts'
+import { connectEtcd3 } from '../src/internal.ts'
 
 const reason = etcdSkipReason()
 if (reason !== undefined) console.warn(`left out: the contract against a real etcd by its v3 API, ${reason}`)

@@ -2,7 +2,7 @@ import { seededRandom, systemClock } from '@cluster/prelude'
 import { kvContract } from '@cluster/testing/contracts/kv'
 import { etcdSkipReason, startEtcd } from '@cluster/testing/support/etcd'
 import { describe } from 'vitest'
-import { connectEtcd2 } from '../src/index.ts'
+import { connectEtcd2 } from '../src/internal.ts'
 
 const reason = etcdSkipReason()
 if (reason !== undefined) console.warn(`left out: the contract against a real etcd, ${reason}`)

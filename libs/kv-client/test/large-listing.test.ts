@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
-import { omittedValue } from '@cluster/kv'
+import { omittedValue } from '@cluster/kv/internal'
 import { expect, it, vi } from 'vitest'
-import { connectEtcd2 } from '../src/index.ts'
+import { connectEtcd2 } from '../src/internal.ts'
 import { startV2Server } from './v2-server.ts'
 
 // Crossing the real limit takes many seconds. src/exchange.test.ts checks its value.

@@ -8,7 +8,8 @@ import { createInterface } from 'node:readline'
 import { getHeader, jsonResponse, serve } from '@cluster/http'
 import { describeError, seededRandom } from '@cluster/prelude'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { connectEtcd, createV2Api, type EtcdConnectOptions } from '../src/index.ts'
+import { connectEtcd } from '../src/index.ts'
+import { createV2Api, type EtcdConnectOptions } from '../src/internal.ts'
 
 const common = { requestTimeoutMs: 20_000, random: seededRandom(1) }
 const login = { username: 'fleet', password: 'fleetpw' }

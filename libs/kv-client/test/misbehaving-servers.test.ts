@@ -11,11 +11,12 @@ import {
   serve,
   textResponse,
 } from '@cluster/http'
-import { type KvEvent, toRevision } from '@cluster/kv'
+import type { KvEvent } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { isClusterError, seededRandom, systemClock } from '@cluster/prelude'
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
-import { connectEtcd2, type EtcdConnectOptions } from '../src/index.ts'
+import { connectEtcd2, type EtcdConnectOptions } from '../src/internal.ts'
 
 /** No answer takes that long, however busy the computer is. Who gives none lets the time pass: see `fallSilent`. */
 const requestTimeoutMs = 60_000

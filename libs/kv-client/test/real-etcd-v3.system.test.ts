@@ -13,8 +13,9 @@ import { type Etcd3Options, startEtcd3 } from '@cluster/testing/support/etcd3'
 import { freePort } from '@cluster/testing/support/free-port'
 import { type SelfSigned, selfSigned } from '@cluster/testing/support/self-signed'
 import { afterEach, describe, expect, it } from 'vitest'
-import { connectEtcd2, type EtcdStore as Store } from '../src/index.ts'
-import { connectEtcd3, type Etcd3ConnectOptions } from '../src/v3.ts'
+import type { EtcdStore as Store } from '../src/index.ts'
+import { connectEtcd2, connectEtcd3 } from '../src/internal.ts'
+import type { Etcd3ConnectOptions } from '../src/v3/connect.ts'
 
 const reason = etcdSkipReason()
 if (reason !== undefined) console.warn(`left out: failure scenarios of a real etcd by its v3 API, ${reason}`)

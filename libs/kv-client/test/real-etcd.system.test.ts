@@ -2,7 +2,7 @@ import { type FollowUpdate, follow, type KvEvent, type Revision } from '@cluster
 import { isClusterError, seededRandom, systemClock } from '@cluster/prelude'
 import { etcdSkipReason, startEtcd, type TestEtcd } from '@cluster/testing/support/etcd'
 import { afterEach, describe, expect, it } from 'vitest'
-import { connectEtcd2 } from '../src/index.ts'
+import { connectEtcd2 } from '../src/internal.ts'
 
 const reason = etcdSkipReason()
 if (reason !== undefined) console.warn(`left out: faults of a real etcd, ${reason}`)

@@ -1,7 +1,8 @@
 /** The v2 API client against servers that do what they are told, over real sockets. */
 import { seededRandom } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
-import { createV2Api, isV2ApiError, type V2ApiError, type V2ApiOptions } from '../src/index.ts'
+import { createV2Api, isV2ApiError, type V2ApiError } from '../src/internal.ts'
+import type { V2ApiOptions } from '../src/v2-api/requester.ts'
 import { sendEvent, startV2Server } from './v2-server.ts'
 
 const file = (value: string, modifiedIndex = 5) => ({ key: '/a', value, createdIndex: 4, modifiedIndex })

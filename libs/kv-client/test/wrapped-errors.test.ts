@@ -1,7 +1,7 @@
 /** etcd 3.5 answers some errors about a key with status 500. The contract runs on it in `npm test -- system etcd35`. */
 import { seededRandom } from '@cluster/prelude'
 import { expect, it } from 'vitest'
-import { connectEtcd2, createV2Api } from '../src/index.ts'
+import { connectEtcd2, createV2Api } from '../src/internal.ts'
 import { sendEvent, startV2Server } from './v2-server.ts'
 
 const startServer = (cause: string) =>

@@ -1,7 +1,6 @@
 /**
  * Reads a backup in any of its forms, and writes one that etcd restores. Files are read and written in pieces; only the
  * store itself is in memory, as it is in a member.
- * @packageDocumentation
  */
 import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
 import { createStore } from '@cluster/kv-store'
@@ -13,12 +12,6 @@ import { readSummary, readTree } from './etcd-files/own-buckets.ts'
 import { damagedBackup, digestBytes, digestOf, type InputFile, openInputFile, verifyDigest } from './input-file.ts'
 import type { StoresAtEntry } from './replica/stores.ts'
 import { encodeSnapshotFile } from './snapshot-file.ts'
-
-export { convertRestoredDirectory } from './convert-restored-directory.ts'
-export { checkDataDirectory, type DecodedEntry, decodeLogEntry, restoreSnapshot } from './data-directory.ts'
-export { readEtcdDirectory } from './etcd-files/directory.ts'
-export { type EtcdNode, parseEtcdNode, parseEtcdStoreJson } from './etcd-files/v2-node.ts'
-export type { LoggedCommand, StoresAtEntry } from './replica/stores.ts'
 
 /** A verified snapshot of kvd or of etcd. */
 export type Snapshot = {

@@ -24,7 +24,6 @@ import {
   readMember,
   readMembers,
 } from './membership.ts'
-import { proposeAndWait } from './replica/commit.ts'
 import type { Replica } from './replica/replica.ts'
 
 /** A member's settings. Peer URLs and token matter only when the data directory is new. */
@@ -40,6 +39,8 @@ export type MemberSettings = {
   readonly clusterToken: string
   /** The peer URLs of all initial members (`--initial-cluster`), including this one. Default: this member alone. */
   readonly founders?: readonly (readonly string[])[] | undefined
+  /** The IDs of a new cluster and its initial members. By default they derive from URLs and token, as in etcd. */
+  readonly founds?: ClusterJoinInfo | undefined
   /** The running cluster to join instead of bootstrapping a new one, as `decideMemberOrProxy` finds it. */
   readonly joins?: ClusterJoinInfo | undefined
   /** The etcd cluster version that a new cluster records and reports in `/version`, such as `2.3.0`. */
@@ -51,11 +52,12 @@ export type MemberSettings = {
   readonly isForcedNewCluster?: boolean
 }
 
-type Membership = Pick<MemberSettings, 'peerUrls' | 'clusterToken' | 'founders' | 'joins'>
+type Membership = Pick<MemberSettings, 'peerUrls' | 'clusterToken' | 'founders' | 'founds' | 'joins'>
 
 /** The initial members of a new cluster. All of them need the same settings. */
 export function deriveInitialMembers(settings: Membership): readonly InitialMember[] {
-  const { peerUrls, clusterToken, founders = [peerUrls] } = settings
+  const { peerUrls, clusterToken, founders = [peerUrls], founds } = settings
+  if (founds !== undefined) return founds.members
   // Sorted, so that all members write the same first entry whatever the order in their settings.
   return founders
     .map((urls) => ({ id: deriveMemberId(urls.map(byteStringOf), { clusterToken }), peerUrls: [...urls].sort() }))
@@ -64,8 +66,8 @@ export function deriveInitialMembers(settings: Membership): readonly InitialMemb
 
 /** The ids of this member and its cluster, for a new log. */
 export function deriveMemberAndClusterId(settings: Membership): Omit<ClusterJoinInfo, 'members'> {
-  const { joins } = settings
-  if (joins !== undefined) return { memberId: joins.memberId, clusterId: joins.clusterId }
+  const given = settings.joins ?? settings.founds
+  if (given !== undefined) return { memberId: given.memberId, clusterId: given.clusterId }
   const memberId = deriveMemberId(settings.peerUrls.map(byteStringOf), settings)
   return { memberId, clusterId: deriveClusterId(deriveInitialMembers(settings).map(({ id }) => id)) }
 }
@@ -105,19 +107,13 @@ export async function bootstrap(
     await publishPeerUrls(replica, peerUrls, log)
   }
   const clientUrls = settings.clientUrls.map(byteStringOf)
-  // Retried after a timeout, because the other members may be down just now. The write is idempotent.
-  const retriesTimeouts = (): boolean => replica.members.length > 1 && signal?.aborted !== true
-  await write(
-    replica,
-    publishMemberCommand(memberId, { name: byteStringOf(settings.name), clientUrls }),
-    retriesTimeouts,
-  )
+  const publish = publishMemberCommand(memberId, { name: byteStringOf(settings.name), clientUrls })
+  await write(replica, publish, signal)
   if (readClusterVersion(store) !== undefined) return
   // Every founding member tries to set the cluster version, and the first write wins. Leaving it to the first leader is
   // not enough, because that member may fail before it gets here.
   const version = clusterVersionCommand(settings.clusterVersion)
-  if (replica.members.length === 1) await write(replica, version)
-  else await proposeAndWait(replica, { ...version, kind: 'create' })
+  await write(replica, replica.members.length === 1 ? version : { ...version, kind: 'create' }, signal)
 }
 
 /** Each of the named members would otherwise become a cluster of its own, and all would report health. */
@@ -150,22 +146,30 @@ const remedies: Partial<Record<ProposalFailure, string>> = {
   refounded: refoundedAdvice,
 }
 
-function write(replica: Replica, command: StoreCommand, retriesTimeouts = () => false): Promise<void> {
+/** etcd's error for a key that exists: another member has made the same record. */
+const keyExists = 105
+
+/** With other members, the write is repeated after a timeout until `signal` fires, because they may be down just now. */
+function write(replica: Replica, command: StoreCommand, signal?: AbortSignal): Promise<void> {
+  const hasOthers = replica.members.length > 1
   return new Promise((resolve, reject) => {
-    replica.propose(command, (settled) => {
+    const settle: Parameters<Replica['propose']>[1] = (settled) => {
       const fail = (why: string, hint?: string): void =>
         reject(new KvServerError('kv-server/start-failed', `the store cannot register its member: ${why}`, { hint }))
       if (settled.kind === 'applied') {
-        return settled.outcome.kind === 'refused' ? fail(`error ${settled.outcome.code}`) : resolve()
+        const { outcome } = settled
+        return outcome.kind === 'refused' && outcome.code !== keyExists ? fail(`error ${outcome.code}`) : resolve()
       }
       const { failure } = settled
-      if (failure.startsWith('timeout') && retriesTimeouts())
+      if (failure === 'aborted') return reject(signal?.reason)
+      if (failure.startsWith('timeout') && hasOthers)
         // The retry is deferred, because the replica is still iterating over its timed-out proposals.
-        return resolve(Promise.resolve().then(() => write(replica, command, retriesTimeouts)))
+        return resolve(Promise.resolve().then(() => write(replica, command, signal)))
       // A peer of the old cluster has reached this member before it had finished founding a new one.
       if (failure === 'refounded' && readClusterVersion(replica.store) === undefined)
         return reject(rejectedByPeersError(failure, replica.status.memberId, 'its data directory'))
       fail(failure, remedies[failure])
-    })
+    }
+    replica.propose(command, settle, hasOthers ? signal : undefined)
   })
 }

@@ -8,3 +8,6 @@ export const defaultMember = {
 
 /** The etcd release whose API this server implements. Clients choose their behaviour by it, Kubernetes among them. */
 export const etcdVersion = '3.5.16'
+
+/** The WAL segment size of an embedded store: small, as an empty log takes two segments, but enough for the largest request. */
+export const smallSegmentBytes = 16 * 1024 * 1024

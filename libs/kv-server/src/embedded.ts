@@ -15,7 +15,6 @@ import {
   type Precondition,
   type PutOptions,
   type Revision,
-  toRevision,
 } from '@cluster/kv'
 import {
   abortedError,
@@ -28,6 +27,7 @@ import {
   keyIsDirectoryError,
   parseDeleteOptions,
   parsePutOptions,
+  toRevision,
   validateAbortSignal,
   validateWatchArguments,
 } from '@cluster/kv/internal'
@@ -58,16 +58,12 @@ import {
 } from '@cluster/prelude'
 import type { ProposalFailure } from '@cluster/replica/internal'
 import { copySubstring } from './buffer-latin1.ts'
+import { createMajorityCheck, type MajorityCheck, type MajorityCheckOptions, storeClosed } from './majority-check.ts'
 import { deleteCommand, deleteTreeCommand } from './replica/commands.ts'
 import type { Replica } from './replica/replica.ts'
 import { type LeasedWriteResult, submitLeased } from './replica/submit-leased.ts'
 
-export type EmbeddedKvOptions = {
-  readonly replica: Replica
-  /** Fires when the store closes or has failed: watches end, nothing more is read. */
-  readonly closed: AbortSignal
-  /** The error with which the store has failed, if it has. */
-  readonly failure: () => Error | undefined
+export type EmbeddedKvOptions = MajorityCheckOptions & {
   /** The size limit of a log entry. Longer values are refused up front. */
   readonly entryBytesMax: number
 }
@@ -76,8 +72,21 @@ export type EmbeddedKvOptions = {
 const pendingMax = 100_000
 const pendingBytesMax = 256 * 1024 * 1024
 
-/** Implements `Kv` over a replica. A large `range` yields to the event loop between slices. */
-export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
+/**
+ * Implements `Kv` over a replica, twice. The reads of `kv` are linearizable, and its watches fail without a majority.
+ * `localKv` reads and watches this member's copy as it is. Both write alike.
+ */
+export function createEmbeddedKv(store: EmbeddedKvOptions): {
+  readonly kv: Kv
+  readonly localKv: Kv
+  readonly majority: MajorityCheck
+} {
+  const majority = createMajorityCheck(store)
+  return { kv: createKv(store, majority, 'linearizable'), localKv: createKv(store, majority, 'local'), majority }
+}
+
+/** A large `range` yields to the event loop between slices. */
+function createKv(store: EmbeddedKvOptions, majority: MajorityCheck, reads: 'linearizable' | 'local'): Kv {
   const { replica, closed, failure, entryBytesMax } = store
   const checkOpen = (signal: AbortSignal | undefined): void => {
     validateAbortSignal(signal)
@@ -89,6 +98,9 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
 
   const put = async (key: Key, value: string, options: PutOptions): Promise<Result<Revision, Conflict>> => {
     const { onlyIf, ttlSeconds, signal } = options
+    if (!majority.hasStarted()) await majority.untilStarted(signal)
+    if (isDecidedByRead(onlyIf) || (onlyIf?.kind === 'present' && find(key) === 'directory'))
+      await majority.catchUp(signal)
     if (onlyIf?.kind === 'revision' && onlyIf.revision === 0) return conflict(key, readEntry(key))
     if (onlyIf?.kind === 'present' || (onlyIf?.kind === 'value' && onlyIf.value === '')) {
       // Checked first: an update of a directory would change its TTL, and v2 cannot compare with an empty value.
@@ -119,6 +131,8 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
   }
 
   const remove = async (key: Key, onlyIf?: Precondition, signal?: AbortSignal): Promise<Result<Revision, Conflict>> => {
+    if (!majority.hasStarted()) await majority.untilStarted(signal)
+    if (onlyIf?.kind === 'absent' || isDecidedByRead(onlyIf)) await majority.catchUp(signal)
     if (onlyIf?.kind === 'absent' || (onlyIf?.kind === 'revision' && onlyIf.revision === 0)) {
       return conflict(key, readEntry(key))
     }
@@ -154,6 +168,7 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
     range: async (prefix, signal) => {
       checkPrefix(prefix)
       checkOpen(signal)
+      if (reads === 'linearizable') await majority.catchUp(signal)
       // The store sorts each directory in slices, which leaves little to do for the sort of whole keys below.
       const reading = replica.store.read(pathOf(prefix), { isRecursive: true, isSorted: true })
       if (reading.kind === 'refused' && !isNothingThere(reading)) throw refusedBy(reading)
@@ -174,6 +189,7 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
     get: async (key, signal) => {
       checkKey(key)
       checkOpen(signal)
+      if (reads === 'linearizable') await majority.catchUp(signal)
       return readEntry(key)
     },
     put: async (key, value, options) => {
@@ -190,7 +206,9 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
     deletePrefix: async (prefix, signal) => {
       checkPrefix(prefix)
       checkOpen(signal)
+      if (!majority.hasStarted()) await majority.untilStarted(signal)
       if (prefix !== '/') return removeTree(prefix, signal)
+      await majority.catchUp(signal)
       // The root cannot be deleted, so its children are deleted one by one.
       let revision = toRevision(replica.store.index)
       for (const name of replica.store.childrenOf(pathOf('/')) ?? []) {
@@ -198,9 +216,13 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
       }
       return revision
     },
-    watch: (prefix, after, signal) => watch(store, prefix, after, signal),
+    watch: (prefix, after, signal) => watch({ ...store, majority, isLocal: reads === 'local' }, prefix, after, signal),
   }
 }
+
+/** Whether a condition is one that the log has no command for, so that a read may find the conflict. */
+const isDecidedByRead = (onlyIf: Precondition | undefined): boolean =>
+  (onlyIf?.kind === 'revision' && onlyIf.revision === 0) || (onlyIf?.kind === 'value' && onlyIf.value === '')
 
 /** Reads and proposals of single keys. */
 function createKeyAccess(replica: Replica) {
@@ -257,7 +279,13 @@ const revisionOf = (applied: Exclude<Applied, { kind: 'refused' }>): Revision =>
   toRevision(applied.kind === 'changed' ? applied.event.index : applied.modifiedIndex)
 
 async function* watch(
-  { replica, closed, failure }: EmbeddedKvOptions,
+  {
+    replica,
+    closed,
+    failure,
+    majority,
+    isLocal,
+  }: EmbeddedKvOptions & { readonly majority: MajorityCheck; readonly isLocal: boolean },
   prefix: Key,
   after: Revision,
   signal: AbortSignal,
@@ -270,6 +298,7 @@ async function* watch(
   let pendingBytes = 0
   let last: number = after
   let isLost = false
+  let outage: unknown
   let wake = (): void => undefined
   const stir = (): void => wake()
 
@@ -297,6 +326,15 @@ async function* watch(
     return events.flatMap((event) => eventOf(event, prefix) ?? [])
   }
 
+  // The revision may come from a member that is ahead of this one.
+  if (store.index < after && !isLocal) {
+    try {
+      await majority.catchUp(signal)
+    } catch (error) {
+      if (signal.aborted || (closed.aborted && failure() === undefined)) return
+      throw error
+    }
+  }
   if (store.index < after) {
     throw new KvError('kv/compacted', `the store is at index ${store.index}, before ${after} that was seen already`, {
       hint: 'the store was restored or replaced; read again',
@@ -320,6 +358,12 @@ async function* watch(
   if (live.kind === 'refused') throw refusedBy(live)
   signal.addEventListener('abort', stir, { once: true })
   closed.addEventListener('abort', stir, { once: true })
+  const stopMonitoring = isLocal
+    ? undefined
+    : majority.monitor((error) => {
+        outage = error
+        wake()
+      })
   try {
     for (;;) {
       if (signal.aborted) return
@@ -333,6 +377,8 @@ async function* watch(
         // Closing the store ends its watches normally, as if their signals had fired.
         if (failure() === undefined) return
         throw storeClosed(failure())
+      } else if (outage !== undefined) {
+        throw outage
       } else {
         await new Promise<void>((resolve) => {
           wake = resolve
@@ -342,6 +388,7 @@ async function* watch(
   } finally {
     signal.removeEventListener('abort', stir)
     closed.removeEventListener('abort', stir)
+    stopMonitoring?.()
     live.watcher.close()
   }
 }
@@ -433,11 +480,6 @@ const isNothingThere = ({ code }: StoreErrorResult): boolean => code === 100 || 
 const conflict = (key: Key, found: KvEntry | undefined): Result<Revision, Conflict> =>
   err({ kind: 'conflict', key, found })
 
-const storeClosed = (failure: Error | undefined): KvError =>
-  failure === undefined
-    ? new KvError('kv/unavailable', 'the store in this process has been closed', { hint: 'open it again' })
-    : new KvError('kv/unavailable', 'the store in this process has failed', { cause: failure })
-
 const refusedBy = ({ code, cause }: StoreErrorResult): KvError =>
   new KvError('kv/refused', `the store refused with error ${code}: ${decodeUtf8ByteString(cause)}`)
 
@@ -446,7 +488,9 @@ function failedWith(failure: ProposalFailure): KvError {
     case 'timeout':
     case 'timeout-leader-lost':
     case 'timeout-connection-lost':
-      return new KvError('kv/timeout', 'the log did not take the write in time; it may still do so')
+      return new KvError('kv/timeout', 'the log did not take the write in time; it may still do so', {
+        hint: 'check that a majority of the members runs, and read the key before you write it again',
+      })
     case 'aborted':
       return abortedError()
     case 'stopped':

@@ -1,3 +1,4 @@
+import type { KvErrorCode } from '@cluster/kv'
 import { ClusterError, isClusterError } from '@cluster/prelude'
 
 /** The error codes of the store as a whole. Errors of its log keep the codes of `@cluster/wal`. */
@@ -46,6 +47,19 @@ export class KvServerError extends ClusterError<KvServerErrorCode> {
   override readonly name = 'KvServerError'
 }
 
+/**
+ * Any error of a store. `code` is stable; `hint` says what to do. Calls of `Kv` have the codes `kv/…`. The others are
+ * about the data directory (`wal/…`), a port (`http/…`), the members (`replica/…`) and the v3 API (`grpc/…`).
+ */
+export type StoreError = Error & {
+  readonly code: KvErrorCode | KvServerErrorCode | `${'wal' | 'http' | 'replica' | 'grpc'}/${string}`
+  readonly hint: string | undefined
+}
+
+/** Whether `error` comes from `openStore` or from a method of a store. Never throws. */
+export const isStoreError = (error: unknown): error is StoreError =>
+  isClusterError(error) && /^(kv|kv-server|wal|http|replica|grpc)\//.test(error.code)
+
 const sharedWithReplica = [
   'lost-log',
   'unknown-snapshot',
@@ -72,7 +86,7 @@ export function fromReplicaError(
   const hints: Partial<Record<typeof name, string>> = {
     'lost-log': `if its latest data directory is lost, replace it by a new member: kvctl member remove ${memberId}, kvctl member add NAME PEER-URL, move ${directory} aside, and start it with --initial-cluster-state existing. If most members are in this state, stop all, and start the one with the newest data once with --force-new-cluster`,
     'wrong-identity':
-      'if this is a restored backup, or the others are permanently gone, start it once with --force-new-cluster (a program: member.isForcedNewCluster)',
+      'if this is a restored backup, or the others are permanently gone, start it once with --force-new-cluster (a program: isForcedNewCluster)',
   }
   return new KvServerError(`kv-server/${name}`, error.message, { hint: hints[name] ?? error.hint, cause: error.cause })
 }

@@ -1,28 +1,30 @@
 /**
- * A durable key-value store in your own process, and an etcd-compatible server as a library. `openStore` opens a store.
- * `openServer` starts the whole server of one member, with its listeners.
+ * A durable key-value store in your own process, alone or replicated. `openStore` opens it. It can also serve other
+ * processes with etcd's v2 and v3 APIs.
  * @packageDocumentation
  */
 
-export type { ReplicaStatus, SnapshotLimits } from '@cluster/replica/internal'
-export type { ClientAccessFilter } from './auth/gate.ts'
-export type { MemberSettings } from './bootstrap.ts'
+export type { EtcdApi } from '@cluster/etcd-api'
+export type { ListenAddress, PeerTls, ServerTls } from '@cluster/http'
 export {
-  decideMemberOrProxy,
-  type InitialClusterSource,
-  type MemberOrProxyOptions,
-  type MemberOrProxyRole,
-} from './discovery/find-role.ts'
-export type { StoreDump } from './dump.ts'
-export { KvServerError, type KvServerErrorCode } from './errors.ts'
-export type { LogLevel } from './http/local-log.ts'
-export type { ExpvarProcessInfo } from './http/member-info.ts'
-export type { MetricsText } from './http/metrics.ts'
-export type { ClusterJoinInfo } from './join-cluster.ts'
-export type { ListedMember } from './member-states.ts'
-export { type EmbeddedStore, type OpenStoreOptions, openStore, type StoreMembersApi } from './open-store.ts'
-export { openProxy, type ProxyOptions, type ProxySettings, type StoreProxy } from './proxy/open-proxy.ts'
-export type { Replica } from './replica/replica.ts'
-export { openServer, type Server, type ServerOptions } from './server.ts'
+  type Conflict,
+  type DeleteOptions,
+  isKvError,
+  type Key,
+  type Kv,
+  type KvEntry,
+  type KvError,
+  type KvErrorCode,
+  type KvEvent,
+  type KvSnapshot,
+  type Precondition,
+  type PutOptions,
+  type Revision,
+} from '@cluster/kv'
+export type { Logger, Meter, Result } from '@cluster/prelude'
+export type { ElectionTiming, SnapshotLimits } from '@cluster/replica/internal'
+export { isStoreError, type KvServerErrorCode, type StoreError } from './errors.ts'
+export type { StoreMember } from './named-members.ts'
+export { type EmbeddedKv, type EmbeddedStore, openStore, type StoreStatus } from './open-store.ts'
+export type { OpenStoreOptions } from './store-options.ts'
 export type { AutoCompaction } from './v3/auto-compaction.ts'
-export type { JwtClaims, JwtCodec, V3Options } from './v3/settings.ts'

@@ -1,6 +1,5 @@
 /**
  * Signs and verifies the JSON Web Tokens of etcd's `--auth-token jwt`, with jose.
- * @packageDocumentation
  */
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto'
 import { messageOf } from '@cluster/prelude'

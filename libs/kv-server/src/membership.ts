@@ -84,6 +84,13 @@ export const manualLearnerCommand = (id: string): StoreCommand => createKeyComma
 export const isManualLearner = (store: Store, id: string): boolean =>
   store.valueOf(`${membersPath}/${id}/learner`) !== undefined
 
+/** Records the name of a member that has not started. A name in its attributes would say that it has a log. */
+export const plannedNameCommand = (id: string, name: ByteString): StoreCommand =>
+  setCommand(`${membersPath}/${id}/plannedName`, name)
+
+export const readPlannedName = (store: Store, id: string): ByteString | undefined =>
+  store.valueOf(`${membersPath}/${id}/plannedName`)
+
 /** Sets a member's peer URLs. Advances the store index by one, even if they are unchanged. */
 export const updateMemberCommand = (id: string, peerUrls: readonly ByteString[]): StoreCommand =>
   updateCommand(`${membersPath}/${id}/raftAttributes`, renderPeerUrls(peerUrls))

@@ -1,140 +1,227 @@
-/** A durable store in this process, as a `Kv` and with etcd's v3 operations. It can also serve other processes. */
+/** A durable store in this process, alone or as one member of a cluster. It can also serve other processes. */
+import { setMaxListeners } from 'node:events'
 import type { EtcdApi } from '@cluster/etcd-api'
-import type { ListenAddress, ServerTls } from '@cluster/http'
-import { type Key, type Kv, type KvEvent, type Revision, toRevision } from '@cluster/kv'
-import { byteStringOf, createHandle, decodeUtf8ByteString, type Handle, isClusterError } from '@cluster/prelude'
-import { type MembershipChangeOptions, systemTimers } from '@cluster/replica/internal'
+import type { Key, Kv, KvEvent, Revision } from '@cluster/kv'
+import { argumentChecker, forwardAbort, invalidArgument } from '@cluster/kv/internal'
+import { createHandle, type Handle, argumentRules as is, isClusterError } from '@cluster/prelude'
+import { type ClusterSettings, entryBytesMaxForSegment, proposalTimeoutMsFor } from '@cluster/replica/internal'
 import { WalError } from '@cluster/wal'
-import { dumpStore, type StoreDump } from './dump.ts'
-import { commitNoOp } from './http/health.ts'
-import type { ListedMember } from './member-states.ts'
-import { deriveAddedMemberId, readMembers } from './membership.ts'
+import { smallSegmentBytes } from './defaults.ts'
+import { createEmbeddedKv } from './embedded.ts'
+import { createNamedMembers, type StoreMember, toServerSettings } from './named-members.ts'
 import type { Replica } from './replica/replica.ts'
 import { resetClock } from './replica/reset-clock.ts'
-import { openServer, type ServerOptions } from './server.ts'
+import { openServer, type Server, type ServerOptions } from './server.ts'
+import { flag, type OpenStoreOptions, parseStoreOptions } from './store-options.ts'
 
-/** The options of `openStore`. Only `dir` is required. */
-export type OpenStoreOptions = Omit<ServerOptions, 'directory' | 'listen'> & {
-  /** The data directory, created if missing. Its parent must exist. Only one process can use it at a time. */
-  readonly dir: string
-  /** The address on which to serve the v2 API to other processes; port 0 picks a free port. */
-  readonly serve?: ListenAddress | undefined
-  /** Serves the API over HTTPS. With `ca`, clients must present a certificate signed by that CA. */
-  readonly tls?: ServerTls | undefined
-}
-
-/** The members of the store's cluster, including this one. */
-export type StoreMembersApi = {
-  /** All members, including those that were added and have not started. */
-  readonly list: () => Promise<readonly ListedMember[]>
+/** A `Kv` in this process, whose `watch` needs neither a revision nor a signal. */
+export interface EmbeddedKv extends Kv {
   /**
-   * Adds a member, which can then be started. Resolves when the change is applied. @throws KvServerError, ReplicaError
+   * As in `Kv`. Without a revision, it starts after the last write that this member has applied, so it misses no write
+   * that begins after the call. It ends when the signal fires or the store is closed.
    */
-  readonly add: (peerUrls: readonly string[]) => Promise<void>
-  /** Removes a member for good; refuses to lose quorum unless forced. @throws KvServerError, ReplicaError */
-  readonly remove: (id: string, options?: MembershipChangeOptions) => Promise<void>
-}
-
-/** An open store, which keeps its process alive. `close` waits up to `graceMs` (default 1000) for pending requests. */
-export interface EmbeddedStore extends Kv, Handle<[graceMs?: number]> {
-  /** As in `Kv`; without a revision it starts now. Ends when the signal fires or the store is closed. */
   watch(prefix: Key, after?: Revision, signal?: AbortSignal): AsyncIterable<readonly KvEvent[]>
-  /** The base URL of the v2 API for clients on this machine; undefined if the API is not served. */
-  readonly url: string | undefined
-  /**
-   * etcd's v3 API as typed calls within this process; its code is loaded at the first call. Its keys and revisions are
-   * separate from those of the `Kv` methods. The calls need no credentials, and throw `GrpcError` with etcd's codes.
-   */
-  readonly v3: () => Promise<EtcdApi>
-  readonly members: StoreMembersApi
-  /** The revision of the last write that this member has applied. */
-  readonly revision: () => number
-  /** The same on all members. A restore and a forced new cluster change it, and nothing else does. */
-  readonly branch: () => string
-  /** This member's ID, its leader, the voters, and its problems. */
-  readonly status: () => Replica['status']
-  /** False while the disk is too full for writes. */
-  readonly hasRoom: () => boolean
-  /** Tells whether an empty log entry is committed and applied here within the time, which tests leader and disk. */
-  readonly commitNoOp: (timeoutMs: number) => Promise<boolean>
-  /**
-   * Sets the cluster's shared TTL clock from the wall clocks of a majority of members. Keys keep their remaining TTL.
-   * Resolves with the change in ms. @throws KvServerError `kv-server/clocks-disagree`, `kv-server/not-committed`
-   */
-  readonly resetClock: () => Promise<number>
-  /** Writes a snapshot now, and waits until it is durable. */
-  readonly snapshot: () => Promise<void>
-  /** The whole content as this member has it now, for `restoreStoreDirectory`. Writes go on while the parts are read. */
-  readonly dump: () => StoreDump
 }
 
-/** The default WAL segment size: small, as an empty log takes two segments, but enough for the largest request. */
-const smallSegmentBytes = 16 * 1024 * 1024
+/** What one member knows about its cluster at one moment. It may be out of date. */
+export type StoreStatus = {
+  /** This member's ID. */
+  readonly memberId: string
+  /** The value of `joins` for new members. */
+  readonly clusterId: string
+  /** The ID of the member that leads Raft; undefined while this member knows of none. */
+  readonly leaderId: string | undefined
+  readonly isLeader: boolean
+  /** The IDs of the members that vote. A new member votes when it has caught up. */
+  readonly voters: readonly string[]
+  /** The current problems with the disk and the other members, one sentence each. */
+  readonly problems: readonly string[]
+}
 
 /**
- * Opens or creates the store in a directory. Acknowledged writes are durable. Throws as `openServer`.
+ * An open store, which keeps its process alive. Its reads are linearizable. Without a majority, reads and watches fail
+ * with `kv/unavailable` after `proposalTimeoutMs`. `close` waits up to `graceMs` (default 1000) for pending writes.
+ */
+export interface EmbeddedStore extends EmbeddedKv, Handle<[graceMs?: number]> {
+  /** The same store with local reads and watches. They need no majority, and may be out of date by any amount. */
+  readonly local: EmbeddedKv
+  /**
+   * Resolves when this member has reached a majority for the first time, however long that takes. From then on `status`
+   * has had a leader, and `url` is set. @throws KvError `kv/aborted`; `kv/unavailable` if the store closes or fails
+   */
+  ready(options?: { readonly signal?: AbortSignal | undefined }): Promise<void>
+  readonly status: StoreStatus
+  /** The base URL of `serve`. Undefined without that option, and on one of several members until it is ready. */
+  readonly url: string | undefined
+  /**
+   * etcd's v3 API as typed calls. Its keys and revisions are separate from those of the `Kv` methods. The calls need no
+   * credentials, and fail with `grpc/…` codes. @throws KvError `kv/unavailable`
+   */
+  v3(): Promise<EtcdApi>
+  /** All members by ID, including those that were added and have not started. @throws KvError `kv/unavailable` */
+  listMembers(): Promise<readonly StoreMember[]>
+  /**
+   * Adds a member. Then open it with `joins`; it votes when it has caught up.
+   * @throws `replica/invalid-member`, `replica/quorum-at-risk`, `kv-server/not-committed`, `kv/unavailable`
+   */
+  addMember(member: StoreMember): Promise<void>
+  /**
+   * Removes a member permanently; its ID cannot be used again. Throws as `addMember`. `isForced` removes it even if the
+   * remaining members that answer are no majority.
+   */
+  removeMember(id: string, options?: { readonly isForced?: boolean | undefined }): Promise<void>
+  /**
+   * Sets the cluster's TTL clock from the wall clocks of a majority. Keys keep their remaining TTL. Resolves with the
+   * change in milliseconds. @throws `kv-server/clocks-disagree`, `kv-server/not-committed`, `kv/unavailable`
+   */
+  resetClock(): Promise<number>
+  /** Writes a snapshot now, and waits until it is durable. @throws KvError `kv/unavailable` */
+  snapshot(): Promise<void>
+}
+
+/**
+ * Opens or creates the store in a directory. One of several members does not wait for the others, so members can be
+ * opened in any order; its first calls wait for a majority.
  *
  * ```ts
- * const store = await openStore({ dir: 'my-store' })
- * await store.put('/greeting', 'hello')
- * await store.close()
+ * const members = { a: 'http://127.0.0.1:7380', b: 'http://127.0.0.1:7381', c: 'http://127.0.0.1:7382' }
+ * const store = await openStore({ dir: 'store-a', id: 'a', members })
  * ```
+ *
+ * @throws `kv/invalid-argument`, which names the option; `replica/invalid-member` for an ID or a URL; `wal/…` for the
+ *   directory; `kv-server/…` for its content; `http/…` for a port. Everything is closed again then.
  */
-export async function openStore(given: OpenStoreOptions): Promise<EmbeddedStore> {
-  const { dir, serve, tls, segmentSizeBytes = smallSegmentBytes, ...options } = given
-  const listen = serve === undefined ? [] : [{ address: serve, tls }]
-  const server = await openServer({ ...options, segmentSizeBytes, directory: dir, listen }).catch(
-    rethrowWithSharingHint,
-  )
-  const { kv, replica, snapshot } = server
+export async function openStore(options: OpenStoreOptions): Promise<EmbeddedStore> {
+  const cluster = parseStoreOptions(options)
+  const { segmentSizeBytes = smallSegmentBytes, proposalTimeoutMs = proposalTimeoutMsFor() } = options
+  const { replica, starting, closing, failure } = await startMember({ ...options, segmentSizeBytes }, cluster)
+  const { kv, localKv, majority } = createEmbeddedKv({
+    replica,
+    closed: closing.signal,
+    failure,
+    entryBytesMax: entryBytesMaxForSegment(segmentSizeBytes),
+    start: { done: starting, timeoutMs: proposalTimeoutMs },
+  })
+  let url: string | undefined
+  starting.then((server) => (url = server.listeners[0]?.url)).catch(() => undefined)
+  const members = createNamedMembers(replica, cluster)
+  const started = (): Promise<Server> => majority.untilStarted(undefined).then(() => starting)
+  const watchingFromNow = (one: Kv): EmbeddedKv => ({
+    ...one,
+    watch: (prefix, after = replica.store.index, signal = new AbortController().signal) =>
+      one.watch(prefix, after, signal),
+  })
   return {
-    ...kv,
-    watch: (prefix, after = toRevision(replica.store.index), signal = new AbortController().signal) =>
-      kv.watch(prefix, after, signal),
-    url: server.listeners[0]?.url,
-    v3: async () => (await server.v3()).local,
-    members: membersOf(replica),
-    revision: () => replica.store.index,
-    branch: () =>
-      [replica.status.clusterId, ...(replica.status.forkId === undefined ? [] : [replica.status.forkId])].join('+'),
-    status: () => replica.status,
-    hasRoom: () => replica.status.hasRoom,
-    commitNoOp: (timeoutMs) => new Promise((resolve) => commitNoOp(replica, systemTimers, timeoutMs, resolve)),
-    resetClock: () => resetClock(replica),
-    snapshot,
-    dump: () => dumpStore(replica),
-    ...createHandle(server.close),
+    ...watchingFromNow(kv),
+    local: watchingFromNow(localKv),
+    async ready(given = {}) {
+      if (given instanceof AbortSignal) throw invalidArgument('options', given, '{ signal }')
+      argumentChecker.options('options', given, { signal: is.optional(is.signal) })
+      await majority.untilStarted(given.signal, Number.POSITIVE_INFINITY)
+    },
+    get status() {
+      const { memberId, clusterId, leaderId, isLeader, voters, problems } = replica.status
+      const nameOf = (id: string): string =>
+        id === memberId && cluster !== undefined ? cluster.id : members.nameOf(id)
+      const leader = leaderId === undefined ? undefined : nameOf(leaderId)
+      return {
+        memberId: nameOf(memberId),
+        clusterId,
+        leaderId: leader,
+        isLeader,
+        voters: voters.map(nameOf).sort(),
+        problems,
+      }
+    },
+    get url() {
+      return url
+    },
+    v3: async () => (await (await started()).v3()).local,
+    listMembers: () => majority.catchUp().then(members.list),
+    async addMember(member) {
+      argumentChecker.members('member', member, { id: is.string, url: is.string })
+      await majority.catchUp()
+      await members.add(member)
+    },
+    async removeMember(id, given = {}) {
+      argumentChecker.argument('id', id, is.string)
+      argumentChecker.options('options', given, { isForced: is.optional(flag) })
+      await majority.catchUp()
+      await members.remove(id, given.isForced)
+    },
+    resetClock: () => started().then(() => resetClock(replica)),
+    snapshot: async () => (await started()).snapshot(),
+    ...createHandle(async (graceMs?: number) => {
+      closing.abort()
+      // A start that fails closes what it has opened.
+      const server = await starting.catch(() => undefined)
+      await server?.close(graceMs)
+    }),
   }
 }
 
-/** fleetd's loops list the members every second, so the list is decoded only after an entry has been applied. */
-function createMemberLister(replica: Replica): StoreMembersApi['list'] {
-  let last: { readonly index: number; readonly members: readonly ListedMember[] } | undefined
-  const decode = (): readonly ListedMember[] =>
-    readMembers(replica.store).map(({ id, name, peerUrls, clientUrls }) => ({
-      id,
-      name: decodeUtf8ByteString(name),
-      peerUrls: peerUrls.map(decodeUtf8ByteString),
-      clientUrls: clientUrls.map(decodeUtf8ByteString),
-    }))
-  return async () => {
-    if (last?.index !== replica.appliedIndex) last = { index: replica.appliedIndex, members: decode() }
-    return last.members
+/**
+ * Starts the server. Resolves when a sole member serves, or when one of several has read its log, so that it need not
+ * wait for a member that the same program opens next. `closing` ends the start, and fires when the member fails.
+ */
+async function startMember(options: OpenStoreOptions, cluster: ClusterSettings | undefined) {
+  const closing = new AbortController()
+  // Every watch adds a listener, and Node warns of a leak above ten.
+  setMaxListeners(0, closing.signal)
+  let failure: Error | undefined
+  let isOpen = false
+  const fail = (error: Error): void => {
+    if (closing.signal.aborted) return
+    failure = error
+    closing.abort(error)
+    if (isOpen) options.onFatal?.(error)
+  }
+  let onWaitForOthers: (replica: Replica) => void = () => undefined
+  const waitsForOthers = new Promise<Replica>((resolve) => {
+    onWaitForOthers = resolve
+  })
+  const serverOptions = toServerOptions(options, cluster)
+  const unlink = forwardAbort(options.signal, closing)
+  const starting = openServer({
+    ...serverOptions,
+    signal: closing.signal,
+    onFatal: fail,
+    onRecovered: (replica) => {
+      createNamedMembers(replica, cluster).checkDirectory(options.dir)
+      const count = replica.members.length || Object.keys(cluster?.members ?? {}).length
+      if (count > 1 || cluster?.joins !== undefined) onWaitForOthers(replica)
+    },
+  })
+  starting.catch(fail)
+  try {
+    const replica = await Promise.race([waitsForOthers, starting.then((server) => server.replica)])
+    if (closing.signal.aborted) {
+      await (await starting).close(0)
+      throw closing.signal.reason
+    }
+    isOpen = true
+    return { replica, starting, closing, failure: () => failure }
+  } catch (error) {
+    throw withSharingHint(error)
+  } finally {
+    unlink()
   }
 }
 
-const membersOf = (replica: Replica): StoreMembersApi => ({
-  list: createMemberLister(replica),
-  add: async (urls) => {
-    const peerUrls = urls.map(byteStringOf)
-    const id = deriveAddedMemberId(replica.store, peerUrls, replica.nowMs())
-    await replica.changeMembers({ kind: 'add', id, peerUrls })
-  },
-  remove: (id, options) => replica.changeMembers({ kind: 'remove', id }, options),
-})
+function toServerOptions(options: OpenStoreOptions, cluster: ClusterSettings | undefined): ServerOptions {
+  const { dir, serve, serveTls, isForcedNewCluster = false, snapshots = {} } = options
+  const { v3, timing, proposalTimeoutMs, segmentSizeBytes, threads, workerFile, log, meter } = options
+  const { member, peerPort } = cluster === undefined ? {} : toServerSettings(cluster)
+  return {
+    ...{ v3, timing, proposalTimeoutMs, snapshots, segmentSizeBytes, threads, workerFile, log, meter, peerPort },
+    directory: dir,
+    listen: serve === undefined ? [] : [{ address: serve, tls: serveTls }],
+    member: { ...member, isForcedNewCluster },
+  }
+}
 
-function rethrowWithSharingHint(error: unknown): never {
-  if (!isClusterError(error, 'wal/in-use')) throw error
+function withSharingHint(error: unknown): unknown {
+  if (!isClusterError(error, 'wal/in-use')) return error
   const hint = `to share the store, let that process open it with “serve”, and connect here with @cluster/kv-client. Otherwise ${error.hint ?? ''}`
-  throw new WalError('wal/in-use', error.message, { hint, cause: error.cause })
+  return new WalError('wal/in-use', error.message, { hint, cause: error.cause })
 }

@@ -1,7 +1,6 @@
 /**
  * Writes a data directory from the content of another store: keys with their indexes and TTLs, users, roles, the auth
  * flag and all of v3. The membership is not copied, so the directory starts a new cluster.
- * @packageDocumentation
  */
 import { randomBytes } from 'node:crypto'
 import { snapshotVersion } from '@cluster/kv-store'
@@ -18,9 +17,6 @@ import { deriveClusterId } from './membership.ts'
 import { createMembershipStore } from './replica/membership-store.ts'
 import { createStoresRestorer, snapshotParts } from './replica/store-machine.ts'
 import type { StoresAtEntry } from './replica/stores.ts'
-
-export { defaultMember } from './defaults.ts'
-export { findInitialClusterProblem, findUrlProblem, parseInitialCluster, peerUrlsByMember } from './initial-cluster.ts'
 
 /** The newest `version` of a dump that `restoreStoreDirectory` reads. */
 export const dumpVersionMax: number = snapshotVersion

@@ -149,7 +149,9 @@ export type ServerOptions = {
    * Called once when the store has failed: a thread died, or the log is broken. Nothing is acknowledged any more; end
    * the process, after `close`.
    */
-  readonly onFatal?: (error: Error) => void
+  readonly onFatal?: ((error: Error) => void) | undefined
+  /** Called when the log has been read, before the wait for a majority. An exception fails the start. */
+  readonly onRecovered?: ((replica: Replica) => void) | undefined
 }
 
 /**
@@ -160,8 +162,10 @@ export interface Server extends Handle<[graceMs?: number]> {
   readonly replica: Replica
   /** The last entry in the snapshot from which this member started; 0 if it had none. */
   readonly restoredIndex: number
-  /** Direct access to the store from this process, without HTTP. */
+  /** Direct access to the store from this process, without HTTP. Its reads are linearizable. */
   readonly kv: Kv
+  /** As `kv`, but its reads and watches use this member's copy, which may lag behind. */
+  readonly localKv: Kv
   /** The handlers of the v3 API. Their code is loaded at the first call. */
   readonly v3: () => Promise<V3Api>
   /** In the order of `listen`, then of `listenMetrics`. */
@@ -237,6 +241,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       proposalTimeoutMs: options.proposalTimeoutMs ?? proposalTimeoutMsFor(),
       signal: options.signal,
       loopDelaySeconds: loopDelay.takeSeconds,
+      onRecovered: options.onRecovered,
       onFatal: (error) => {
         failure = error
         closed.abort()
@@ -283,7 +288,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
     return {
       replica,
       restoredIndex: replica.opened.snapshot?.index ?? 0,
-      kv: createEmbeddedKv({ replica, closed: closed.signal, failure: () => failure, entryBytesMax }),
+      ...createEmbeddedKv({ replica, closed: closed.signal, failure: () => failure, entryBytesMax }),
       v3: loadV3,
       listeners: [...listeners, ...metricsListeners],
       snapshot: () => replica.snapshot(),

@@ -8,6 +8,10 @@ import { createNodeDisk, inspectLog } from '@cluster/wal'
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createV3AuthReader } from '../src/auth/v3-state.ts'
+import { type BoltEntry, openBoltBuckets } from '../src/etcd-files/bolt-reader.ts'
+import { encodeBoltPages } from '../src/etcd-files/bolt-writer.ts'
+import { readTree } from '../src/etcd-files/own-buckets.ts'
+import { openInputFile } from '../src/input-file.ts'
 import {
   convertRestoredDirectory,
   openSnapshot,
@@ -16,11 +20,7 @@ import {
   restoreSnapshot,
   type StoresAtEntry,
   writeEtcdSnapshot,
-} from '../src/backups.ts'
-import { type BoltEntry, openBoltBuckets } from '../src/etcd-files/bolt-reader.ts'
-import { encodeBoltPages } from '../src/etcd-files/bolt-writer.ts'
-import { readTree } from '../src/etcd-files/own-buckets.ts'
-import { openInputFile } from '../src/input-file.ts'
+} from '../src/internal.ts'
 import { setCommand } from '../src/replica/commands.ts'
 import { snapshotParts } from '../src/replica/store-machine.ts'
 import { encodeSnapshotFile } from '../src/snapshot-file.ts'

@@ -7,7 +7,7 @@ it('long listings of the embedded store that begin together end in different tur
   const members = await settle(Promise.all(ids.map((id) => start(id))))
   const replica = await until(() => members.find(({ status }) => status.isLeader))
   const closed = new AbortController().signal
-  const kv = createEmbeddedKv({ replica, closed, failure: () => undefined, entryBytesMax: 8192 })
+  const { kv } = createEmbeddedKv({ replica, closed, failure: () => undefined, entryBytesMax: 8192 })
   await settle(Promise.all(Array.from({ length: 80 }, (_, at) => kv.put(`/a/${at}`, 'x'.repeat(4000)))))
   let turn = 0
   const endTurns: number[] = []

@@ -30,7 +30,7 @@ it.each(['follower', 'leader'])('a %s without a majority drops the writes of cli
 it('an aborted put of the embedded store is not sent again after its first copy was lost', async () => {
   const { member, network, pass, settle, close } = await openCluster('follower')
   const closed = new AbortController().signal
-  const kv = createEmbeddedKv({ replica: member, closed, failure: () => undefined, entryBytesMax: 8192 })
+  const { kv } = createEmbeddedKv({ replica: member, closed, failure: () => undefined, entryBytesMax: 8192 })
   network.passes = ({ type }) => type !== 'proposals'
   const caller = new AbortController()
   const put = kv.put('/aborted', 'x', { signal: caller.signal })

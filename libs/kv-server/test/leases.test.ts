@@ -15,6 +15,7 @@ async function open() {
   const [follower = leader, other = leader] = members.filter((member) => member !== leader)
   const kvOf = (replica: RunningReplica) =>
     createEmbeddedKv({ replica, closed: new AbortController().signal, failure: () => undefined, entryBytesMax: 4096 })
+      .kv
   const apis = {
     v2: {
       grant: (at: RunningReplica) => settle(kvOf(at).put('/key', 'x', { ttlSeconds: 4, isLeased: true })),

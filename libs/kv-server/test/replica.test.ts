@@ -96,7 +96,7 @@ describe('a disk', () => {
     await turns(5)
     expect(failureOf(await propose(replica, set('b', 'x')))).toBe('no-space')
     const closed = new AbortController().signal
-    const kv = createEmbeddedKv({ replica, closed, failure: () => undefined, entryBytesMax: 8192 })
+    const { kv } = createEmbeddedKv({ replica, closed, failure: () => undefined, entryBytesMax: 8192 })
     await expect(kv.put('/b', 'x')).rejects.toSatisfy(isStoreFullError)
     // What a member says of itself at each start goes through.
     const ofItself: StoreCommand = { kind: 'update', path: '/0', value: 'x', deadlineMs: undefined, isRefresh: false }

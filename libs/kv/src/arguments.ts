@@ -2,9 +2,10 @@
  * Validates the arguments of `Kv` methods; every adapter calls these functions first. Callers may be plain JavaScript,
  * so the types prove nothing. Each property is read only once, because a getter may throw or change its value.
  */
+import { argumentRules, createArgumentChecker } from '@cluster/prelude'
 import { KvError } from './errors.ts'
 import { checkKey, checkPrefix, describeInvalidValue } from './key.ts'
-import type { DeleteOptions, Key, Precondition, PutOptions, Revision } from './kv.ts'
+import type { DeleteOptions, Key, Kv, Precondition, PutOptions, Revision } from './kv.ts'
 import { isRevision } from './revision.ts'
 
 /** The maximum TTL, about thirty years. Larger values cause integer overflows in the stores. */
@@ -62,6 +63,21 @@ function readCommon(options: DeleteOptions, known: readonly string[]): DeleteOpt
   validateAbortSignal(signal)
   return { onlyIf: onlyIf === undefined ? undefined : readPrecondition(onlyIf), signal }
 }
+
+/** Throws `kv/invalid-argument` for the arguments of the functions that open or use a store. */
+export const argumentChecker = createArgumentChecker((message) => new KvError('kv/invalid-argument', message))
+
+const { having, optional } = argumentRules
+
+/** The rules for the options `clock`, `random` and `log`. */
+export const portRules = {
+  clock: optional(having('a clock', 'monotonicMs', 'sleep')),
+  random: optional(having('a random source', 'next')),
+  log: optional(having('a logger, such as console', 'debug', 'info', 'warn', 'error')),
+}
+
+/** @throws KvError `kv/invalid-argument` unless `kv` is a store */
+export const validateKv = (kv: Kv): void => argumentChecker.argument('kv', kv, having('a store', 'range', 'watch'))
 
 /** Validates the arguments of a watch. Throws as `parsePutOptions`. */
 export function validateWatchArguments(prefix: Key, after: Revision, signal: AbortSignal): void {

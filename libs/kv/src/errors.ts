@@ -23,12 +23,17 @@ export type KvErrorCode =
   /** A lock or a leadership ended before its holder released it. Another client may hold it now. */
   | 'kv/lock-lost'
 
-/** An error of any `Kv` adapter. Recognise it by its code. */
+/** An error of any `Kv` adapter. Recognise it with `isKvError` and by its `code`; `hint` says what to do. */
 export class KvError extends ClusterError<KvErrorCode> {
   override readonly name = 'KvError'
+
+  /** Each package that throws this error has its own copy of the class, so `instanceof` goes by the code. */
+  static override [Symbol.hasInstance](error: unknown): boolean {
+    return isKvError(error)
+  }
 }
 
-/** Whether `error` is a `KvError`. */
+/** Whether `error` is a `KvError`, from whichever store. Never throws. */
 export const isKvError = (error: unknown): error is KvError => isClusterError(error) && error.code.startsWith('kv/')
 
 /** Marks a `kv/refused` whose cause is that the whole store is full, and not the request or a quota of its caller. */

@@ -12,6 +12,7 @@ import {
   systemClock,
   systemRandom,
 } from '@cluster/prelude'
+import { argumentChecker, invalidArgument, portRules, validateAbortSignal, validateKv } from './arguments.ts'
 import { isKvError, type KvError } from './errors.ts'
 import type { Key, Kv, KvEntry, KvEvent, RangeOptions, Revision, WatchOptions } from './kv.ts'
 import { createMirror, type Mirror } from './mirror.ts'
@@ -55,21 +56,19 @@ export type FollowOptions = WatchOptions &
 /**
  * Lists and watches `prefix`: yields its current entries after each batch of events, until the signal aborts. A closed
  * store counts as an outage, so stop this loop first, or it keeps the process alive.
- * @throws KvError `kv/invalid-key` for an invalid prefix; any other store error is yielded as an update and retried
+ * @throws KvError `kv/invalid-key`, `kv/invalid-argument`; an error of the store is yielded as an update and retried
  */
 export async function* follow(
   kv: Kv,
   prefix: Key,
-  {
-    signal = new AbortController().signal,
-    clock = systemClock,
-    random = systemRandom,
-    log = silentLogger,
-    backoff = { initialMs: 100, maxMs: 2000 },
-    needsExpiry,
-    omitValuesAboveBytes,
-  }: FollowOptions = {},
+  options: FollowOptions = {},
 ): AsyncGenerator<FollowUpdate, void, undefined> {
+  validateKv(kv)
+  if (options instanceof AbortSignal) throw invalidArgument('options', options, '{ signal }')
+  argumentChecker.members('options', options, portRules)
+  validateAbortSignal(options.signal)
+  const { signal = new AbortController().signal, clock = systemClock, random = systemRandom } = options
+  const { log = silentLogger, backoff = { initialMs: 100, maxMs: 2000 }, needsExpiry, omitValuesAboveBytes } = options
   let mirror: Mirror | undefined
   let outageSinceMs: number | undefined
   let failures = 0

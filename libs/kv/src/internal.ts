@@ -3,7 +3,15 @@
  * @packageDocumentation
  */
 
-export { parseDeleteOptions, parsePutOptions, validateAbortSignal, validateWatchArguments } from './arguments.ts'
+export {
+  argumentChecker,
+  invalidArgument,
+  parseDeleteOptions,
+  parsePutOptions,
+  portRules,
+  validateAbortSignal,
+  validateWatchArguments,
+} from './arguments.ts'
 export { abortedError, ancestorIsValueError, asStoreFull, isStoreFullError, keyIsDirectoryError } from './errors.ts'
 export {
   ancestorKeys,
@@ -13,7 +21,10 @@ export {
   isKeyUnderPrefix,
   toWellFormed,
 } from './key.ts'
+export { omittedValue } from './kv.ts'
+export { type Lease, type LeaseOptions, tryAcquireLease } from './lease.ts'
 export { isTransient } from './lock-key.ts'
 export { createMirror } from './mirror.ts'
 export { createPollingAbortController, forwardAbort } from './polling-signal.ts'
+export { toRevision } from './revision.ts'
 export { createStoreOutageLog, type StoreOutageLog } from './store-log.ts'

@@ -2,7 +2,7 @@
  * The store interface that fleet and flannel use: a tree of text values with snapshot reads, conditional writes and
  * watches. `@cluster/kv-client` implements it for etcd.
  */
-import type { Brand, Result, Text } from '@cluster/prelude'
+import type { Result, Text } from '@cluster/prelude'
 
 /**
  * An absolute path of one or more non-empty parts: `/fleet/job/a.service/target`. No trailing slash.
@@ -11,8 +11,11 @@ import type { Brand, Result, Text } from '@cluster/prelude'
  */
 export type Key = Text
 
-/** A position in the store's history. It increases with every write and is a safe integer. */
-export type Revision = Brand<number, 'Revision'>
+/**
+ * A position in the store's history. It increases with every write and is a safe integer. It is not branded, because
+ * programs store revisions, and pass them between packages that each have a copy of this type.
+ */
+export type Revision = number
 
 /** A key with its value, as of one read. */
 export type KvEntry = {
@@ -91,8 +94,9 @@ export type DeleteOptions = {
 /** The options for reading all keys below a prefix. */
 export type RangeOptions = {
   /**
-   * If the listing is too large to be read whole, read it with `omittedValue` in place of each value that takes more than
-   * this many bytes as sent. Only for readers that ignore invalid values. A store without a size limit omits nothing,
+   * If the listing is too large to be read whole, read it with the text `(left out: too large)` in place of each value that
+   * takes more than this many bytes as sent.
+   * Only for readers that ignore invalid values. A store without a size limit omits nothing,
    * and neither does the client of etcd's v3 API, which reads in pages.
    */
   readonly omitValuesAboveBytes?: number | undefined
@@ -117,12 +121,13 @@ export type WatchOptions = {
 export interface Kv {
   /**
    * Everything below `prefix`, without the key `prefix` itself, as of one revision; a prefix that does not exist is empty.
+   * The read is linearizable: it sees every write that was acknowledged before the call.
    *
    * @throws KvError `kv/unavailable`, `kv/timeout`, `kv/invalid-answer`, `kv/refused`, `kv/aborted`
    */
   range(prefix: Key, signal?: AbortSignal, options?: RangeOptions): Promise<KvSnapshot>
 
-  /** One entry; `undefined` when the key does not exist. Throws the same errors as `range`. */
+  /** One entry, as a linearizable read; `undefined` when the key does not exist. Throws the same errors as `range`. */
   get(key: Key, signal?: AbortSignal): Promise<KvEntry | undefined>
 
   /** Writes one value, creating missing parent directories. Throws as `range`, and `kv/invalid-key`. */

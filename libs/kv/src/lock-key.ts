@@ -8,7 +8,7 @@ import {
   systemClock,
   systemRandom,
 } from '@cluster/prelude'
-import { parsePutOptions, refuseUnknownOptions } from './arguments.ts'
+import { argumentChecker, parsePutOptions, portRules, refuseUnknownOptions, validateKv } from './arguments.ts'
 import { isKvError, KvError } from './errors.ts'
 import { ancestorKeys, isKeyUnderPrefix } from './key.ts'
 import type { Key, Kv } from './kv.ts'
@@ -40,7 +40,9 @@ export type LockKey = {
 
 /** @throws KvError `kv/invalid-key`, `kv/invalid-argument` */
 export function parseLockKey(kv: Kv, key: Key, settings: LockSettings, otherOptions: readonly string[]): LockKey {
+  validateKv(kv)
   refuseUnknownOptions(settings, ['ttlSeconds', ...otherOptions, 'clock', 'random', 'log'])
+  argumentChecker.members('options', settings, portRules)
   const { ttlSeconds = 10, clock = systemClock, random = systemRandom, log = silentLogger } = settings
   parsePutOptions(key, '', { ttlSeconds })
   if (/\/_[^/]*$/.test(key)) {

@@ -7,6 +7,7 @@
 export { startReplica } from './apply/replica-loop.ts'
 export type { ReplicaOptions, RunningReplica } from './apply/replica-options.ts'
 export { applySnapshotLimitDefaults, type SnapshotLimits } from './apply/replica-options.ts'
+export { type ClusterSettings, checkNewMember, resolveClusterSettings } from './cluster-settings.ts'
 export { emptyFollowerMetrics, type FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 export { defaultTiming, type ElectionTiming, proposalTimeoutMsFor } from './consensus/timing.ts'
 export {

@@ -1,5 +1,6 @@
 /** Both clients of `@cluster/kv-client` on the built kvd. That package's system tests run them on etcd. */
-import { connectEtcd, connectEtcd2 } from '@cluster/kv-client'
+import { connectEtcd } from '@cluster/kv-client'
+import { connectEtcd2 } from '@cluster/kv-client/internal'
 import { kvContract } from '@cluster/testing/contracts/kv'
 import { freePort } from '@cluster/testing/support/free-port'
 import { beforeAll, expect, it } from 'vitest'

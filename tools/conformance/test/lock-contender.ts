@@ -5,8 +5,7 @@
 import { writeSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
 import { createElection, type HeldLock, isKvError, withLock } from '@cluster/kv'
-import { connectEtcd2 } from '@cluster/kv-client'
-import { connectEtcd3 } from '@cluster/kv-client/v3'
+import { connectEtcd2, connectEtcd3 } from '@cluster/kv-client/internal'
 
 const [api, recipe, ttl, ...endpoints] = process.argv.slice(2)
 const kv = (api === 'v3' ? connectEtcd3 : connectEtcd2)({ endpoints })

@@ -1,7 +1,7 @@
 /** `check`: reads a whole data directory and reports any damage. */
 
 import { renderLines } from '@cluster/cli'
-import { checkDataDirectory } from '@cluster/kv-server/internal/backups'
+import { checkDataDirectory } from '@cluster/kv-server/internal'
 import { exitCode } from '../command.ts'
 import { inspectDataDirectory } from '../data-directory.ts'
 import { defineKvctlCommand } from '../define-command.ts'

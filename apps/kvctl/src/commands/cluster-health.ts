@@ -6,7 +6,7 @@
  */
 
 import { booleanFlag, runUntilStdoutCloses } from '@cluster/cli'
-import type { V2Api, V2Member } from '@cluster/kv-client'
+import type { V2Api, V2Member } from '@cluster/kv-client/internal'
 import { exitCode, type KvctlContext } from '../command.ts'
 import { defineKvctlCommand } from '../define-command.ts'
 import { describeUnreachable } from '../failure.ts'

@@ -1,6 +1,6 @@
 /** `dump`: prints a data directory's identity, files, snapshots and every log entry. */
 
-import { decodeLogEntry, type LoggedCommand } from '@cluster/kv-server/internal/backups'
+import { decodeLogEntry, type LoggedCommand } from '@cluster/kv-server/internal'
 import type { CompareCondition } from '@cluster/kv-store'
 import { isMvccCommand } from '@cluster/kv-store'
 import { type ByteString, decodeUtf8ByteString } from '@cluster/prelude'

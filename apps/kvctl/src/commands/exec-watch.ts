@@ -1,7 +1,7 @@
 /** `exec-watch`: spawns a program on each change of a key, without waiting for the previous one. */
 
 import { type Invocation, runUntilStdoutCloses } from '@cluster/cli'
-import type { V2Event } from '@cluster/kv-client'
+import type { V2Event } from '@cluster/kv-client/internal'
 import { exitCode, type KvctlContext } from '../command.ts'
 import { defineKvctlCommand } from '../define-command.ts'
 import { badArgumentError } from '../failure.ts'

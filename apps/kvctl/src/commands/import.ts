@@ -5,9 +5,14 @@
 
 import { readFile } from 'node:fs/promises'
 import { type FlagValues, repeatedFlag, stringFlag } from '@cluster/cli'
-import { createV2Api, type V2Api, type V2Node } from '@cluster/kv-client'
-import { isSnapshot, openSnapshot, readEtcdDirectory, type StoresAtEntry } from '@cluster/kv-server/internal/backups'
-import { writeStoreDirectory } from '@cluster/kv-server/internal/restore'
+import { createV2Api, type V2Api, type V2Node } from '@cluster/kv-client/internal'
+import {
+  isSnapshot,
+  openSnapshot,
+  readEtcdDirectory,
+  type StoresAtEntry,
+  writeStoreDirectory,
+} from '@cluster/kv-server/internal'
 import { tryOrUndefined } from '@cluster/prelude'
 import { exitCode, type KvctlContext } from '../command.ts'
 import { createDataDirectory } from '../create-data-directory.ts'

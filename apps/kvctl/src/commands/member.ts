@@ -5,7 +5,7 @@
  */
 
 import { booleanFlag, type Flags } from '@cluster/cli'
-import { isV2ApiError, type V2Member } from '@cluster/kv-client'
+import { isV2ApiError, type V2Member } from '@cluster/kv-client/internal'
 import { type AdminCommandDeclaration, defineAdminCommand } from '../admin-command.ts'
 import { defineGroup } from '../define-command.ts'
 import { asServerErrorResponse, describeFailure, kvctlError } from '../failure.ts'

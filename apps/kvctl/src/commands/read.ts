@@ -1,7 +1,7 @@
 /** The commands `get` and `ls`, which read keys and directories. */
 
 import { booleanFlag } from '@cluster/cli'
-import type { V2Node } from '@cluster/kv-client'
+import type { V2Node } from '@cluster/kv-client/internal'
 import { defineKvctlCommand } from '../define-command.ts'
 import { kvctlError } from '../failure.ts'
 import { defineKeyCommand } from '../key-command.ts'

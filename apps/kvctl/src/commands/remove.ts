@@ -1,7 +1,7 @@
 /** The commands `rm` and `rmdir`. As in etcdctl, they print nothing after removing a directory. */
 
 import { booleanFlag, stringFlag } from '@cluster/cli'
-import type { V2Event } from '@cluster/kv-client'
+import type { V2Event } from '@cluster/kv-client/internal'
 import { goIntegerFlag } from '../flags.ts'
 import { defineKeyCommand } from '../key-command.ts'
 

@@ -5,7 +5,7 @@
  */
 
 import { booleanFlag, type FlagValues, stringFlag } from '@cluster/cli'
-import type { V2Permissions } from '@cluster/kv-client'
+import type { V2Permissions } from '@cluster/kv-client/internal'
 import { canonicalKey } from '@cluster/kv-client/internal'
 import { defineAdminCommand, userOrRoleExists } from '../admin-command.ts'
 import { defineGroup } from '../define-command.ts'

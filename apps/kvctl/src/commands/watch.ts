@@ -1,7 +1,7 @@
 /** `watch`: prints the next change of a key, or with `--forever` all changes until an interrupt or a closed pipe. */
 
 import { booleanFlag, runUntilStdoutCloses } from '@cluster/cli'
-import type { V2Api } from '@cluster/kv-client'
+import type { V2Api } from '@cluster/kv-client/internal'
 import { exitCode } from '../command.ts'
 import { defineKvctlCommand } from '../define-command.ts'
 import { afterIndexFlag, recursiveFlag } from '../flags.ts'

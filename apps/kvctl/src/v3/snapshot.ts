@@ -6,16 +6,17 @@ import { open, readdir, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { booleanFlag, type FlagValues, integerFlag, listFlag, stringFlag } from '@cluster/cli'
 import { flushDirectory } from '@cluster/fs'
-import { openSnapshot, writeEtcdSnapshot } from '@cluster/kv-server/internal/backups'
 import {
   defaultMember,
   findInitialClusterProblem,
   findUrlProblem,
+  openSnapshot,
   parseInitialCluster,
   peerUrlsByMember,
   type RestoredMember,
+  writeEtcdSnapshot,
   writeStoreDirectory,
-} from '@cluster/kv-server/internal/restore'
+} from '@cluster/kv-server/internal'
 import { isClusterError } from '@cluster/prelude'
 import { createDataDirectory } from '../create-data-directory.ts'
 import { withFileErrors } from '../data-directory.ts'

@@ -3,7 +3,8 @@
  * small read. If the store's revision has moved, a second watch shows whether the changes concern the prefix. A slice
  * watches one key, so `slice-check.ts` compares that key's revision instead, and opens no second watch.
  */
-import { isKvError, type Key, type Kv, type Revision, toRevision } from '@cluster/kv'
+import { isKvError, type Key, type Kv, type Revision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import type { Clock } from '@cluster/prelude'
 import { withTimeLimit } from './time-limit.ts'
 

@@ -1,6 +1,6 @@
 /** What anybody who reaches the store may write below fleet's prefix, and what must not come of it. */
 import { setImmediate } from 'node:timers/promises'
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { escapeControlCharacters } from '@cluster/prelude'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import fc from 'fast-check'

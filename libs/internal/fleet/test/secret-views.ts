@@ -1,5 +1,5 @@
 /** Views of a registry in which the units of the application `shop` name the secret `password`. */
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { secretSetOf } from '@cluster/rollout'
 import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import type { ClusterView } from '../src/registry/cluster-view.ts'

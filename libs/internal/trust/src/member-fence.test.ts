@@ -1,6 +1,7 @@
 /** The protocol between machines with real certificates. Stores, files and the network are in memory. */
 import type { HttpClient } from '@cluster/http'
-import { type KvEntry, toRevision } from '@cluster/kv'
+import type { KvEntry } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { createCsr, createKey, renderKey } from '@cluster/pki'
 import { joinPem, type MachineRole } from '@cluster/pki/internal'
 import { createHandle, ok, silentLogger } from '@cluster/prelude'

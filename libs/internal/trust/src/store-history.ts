@@ -26,7 +26,7 @@ const timelineSchema = v.object({
 export const historySchema = v.object({
   /** Oldest first. */
   timelines: v.pipe(v.tupleWithRest([timelineSchema], timelineSchema), v.maxLength(timelinesMax)),
-  /** `EmbeddedStore.branch` in the last timeline. */
+  /** `MemberStore.branch` in the last timeline. */
   branch: name,
   members: listOf(v.object({ id: name, machine: name, peerUrl: url })),
   /** Machines that were members, and may come back with their old data. */

@@ -5,7 +5,7 @@
  */
 
 import { type CompareInit, etcdMethods, type KeyValue, type RequestOpInit } from '@cluster/etcd-api'
-import { type Conflict, type Key, type Kv, type KvEntry, type PutOptions, type Revision, toRevision } from '@cluster/kv'
+import type { Conflict, Key, Kv, KvEntry, PutOptions, Revision } from '@cluster/kv'
 import {
   ancestorIsValueError,
   ancestorKeys,
@@ -13,6 +13,7 @@ import {
   checkPrefix,
   parseDeleteOptions,
   parsePutOptions,
+  toRevision,
   toWellFormed,
   validateAbortSignal,
   validateWatchArguments,

@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { type EtcdErrorName, etcdError, etcdMethods } from '@cluster/etcd-api'
-import { KvError, toRevision } from '@cluster/kv'
+import { KvError } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { seededRandom } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'

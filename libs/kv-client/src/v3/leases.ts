@@ -4,7 +4,8 @@
  */
 
 import { etcdMethods } from '@cluster/etcd-api'
-import { type Key, type Revision, toRevision } from '@cluster/kv'
+import type { Key, Revision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import type { Clock, Random } from '@cluster/prelude'
 import { coalesceCalls } from '@cluster/prelude'
 import { isRefusal } from './classify-failure.ts'

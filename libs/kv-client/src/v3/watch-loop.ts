@@ -5,7 +5,8 @@
 
 import { type EtcdResponse, etcdMethods, type WatchEvent } from '@cluster/etcd-api'
 import { GrpcError } from '@cluster/grpc'
-import { type Key, KvError, type KvEvent, type Revision, toRevision } from '@cluster/kv'
+import { type Key, KvError, type KvEvent, type Revision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { jitteredBackoffMs } from '@cluster/prelude'
 import type { EtcdClientState } from '../connect-options.ts'
 import type { Endpoint } from '../endpoints.ts'

@@ -2,7 +2,7 @@
 import { type HttpClient, isLocalOnly, urlHostname } from '@cluster/http'
 import { fetchMembersFromPeer } from '../join-cluster.ts'
 import type { ListedMember } from '../member-states.ts'
-import type { StoreMembersApi } from '../open-store.ts'
+import type { StoreMembersApi } from '../member-store.ts'
 
 export type MemberDirectoryOptions = {
   readonly ownPeerUrl: string

@@ -1,4 +1,5 @@
-import { type Kv, KvError, toRevision } from '@cluster/kv'
+import { type Kv, KvError } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { ClusterError, silentLogger } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'

@@ -13,11 +13,11 @@ import {
   type Logger,
   msUntilWholeSecond,
 } from '@cluster/prelude'
-import type { EmbeddedStore } from '../open-store.ts'
+import type { MemberStore } from '../member-store.ts'
 import { createRoutedKv, type KvRoute } from './routed-kv.ts'
 
 /** The part of an embedded store that the fallback needs. */
-export type LocalReplica = Kv & Pick<EmbeddedStore, 'revision' | 'hasRoom' | 'commitNoOp' | 'close'>
+export type LocalReplica = Kv & Pick<MemberStore, 'revision' | 'hasRoom' | 'commitNoOp' | 'close'>
 
 /** The callbacks of one attempt to open the local replica. */
 export type OpenReplicaEvents = {

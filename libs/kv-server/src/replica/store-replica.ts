@@ -8,6 +8,7 @@ import {
   type StoreOptions,
 } from '@cluster/kv-store'
 import type { Latin1Codec } from '@cluster/prelude'
+import { assert } from '@cluster/prelude'
 import { type ReplicaOptions, type RunningReplica as Running, startReplica } from '@cluster/replica/internal'
 import { fromReplicaError } from '../errors.ts'
 import { serverLimits } from '../limits.ts'
@@ -16,12 +17,22 @@ import { createMvccReplica } from './mvcc-replica.ts'
 import { createReclaimer } from './reclaimer.ts'
 import type { Replica } from './replica.ts'
 import { createCommandCodec, createStoreStateMachine } from './store-machine.ts'
-import type { LoggedCommand } from './stores.ts'
+import type { LoggedCommand, LoggedOutcome } from './stores.ts'
 
 export type StoreReplicaOptions = Omit<
   ReplicaOptions<StoreCommand, StoreCommandResult>,
-  'machine' | 'takeLeases' | 'codec' | 'membership' | 'waitingLimits' | 'metricsPrefix' | 'explain' | 'clockReset'
+  | 'machine'
+  | 'takeLeases'
+  | 'codec'
+  | 'membership'
+  | 'waitingLimits'
+  | 'metricsPrefix'
+  | 'explain'
+  | 'clockReset'
+  | 'onRecovered'
 > & {
+  /** As in `startReplica`. */
+  readonly onRecovered?: ((replica: Replica) => void) | undefined
   readonly storeOptions?: StoreOptions
   readonly mvccOptions?: MvccStoreOptions
   /** The quota of both stores together. Default: 2 GiB. */
@@ -41,15 +52,37 @@ export type RunningReplica = Running<StoreCommand, StoreCommandResult> & Pick<Re
  * @throws KvServerError, or the error from opening the log
  */
 export async function startStoreReplica(given: StoreReplicaOptions): Promise<RunningReplica> {
-  const { storeOptions = {}, mvccOptions, quotaBytes, txnOperationsMax, codec, ...options } = given
+  const { storeOptions = {}, mvccOptions, quotaBytes, txnOperationsMax, codec, onRecovered, ...options } = given
   const store = createStore(storeOptions)
   const nodes = options.meter.gauge('kv_tree_nodes', 'Nodes in the tree, directories included')
   const mvcc = createMvccStore({ codec, ...mvccOptions })
   const reclaim = createReclaimer(mvcc, options.timers)
   const machine = createStoreStateMachine({ store, mvcc }, { storeOptions, onCompacted: reclaim })
   const commandCodec = createCommandCodec(codec)
-  const replica = await startReplica({
+  const withStores = (replica: Running<LoggedCommand, LoggedOutcome>): RunningReplica => {
+    const v3 = createMvccReplica({ store, mvcc }, replica, {
+      timers: options.timers,
+      log: options.log,
+      reclaim,
+      quotaBytes,
+      txnOperationsMax,
+    })
+    const proposeUnchecked = replica.propose.bind(replica)
+    const propose: typeof replica.propose = (command, settle, caller) => {
+      if (!isSubjectToQuota(command) || v3.admitV2Write(commandCodec.heldBytesOf(command)))
+        proposeUnchecked(command, settle, caller)
+      else options.timers.nextTurn(() => settle({ kind: 'failed', failure: 'no-space' }))
+    }
+    // A command of v2 has an outcome of v2.
+    return Object.assign(replica as Running<StoreCommand, StoreCommandResult>, { store, v3, propose })
+  }
+  let recovered: RunningReplica | undefined
+  await startReplica({
     ...options,
+    onRecovered: (replica) => {
+      recovered = withStores(replica)
+      onRecovered?.(recovered)
+    },
     machine,
     takeLeases: machine.takeLeases,
     clockReset: { offsetMs: machine.clockOffsetMs, hint: 'if those clocks are right, run kvctl reset-clock' },
@@ -63,21 +96,8 @@ export async function startStoreReplica(given: StoreReplicaOptions): Promise<Run
     },
     explain: (error, memberId) => fromReplicaError(error, { memberId, directory: options.directory }),
   })
-  const v3 = createMvccReplica({ store, mvcc }, replica, {
-    timers: options.timers,
-    log: options.log,
-    reclaim,
-    quotaBytes,
-    txnOperationsMax,
-  })
-  const proposeUnchecked = replica.propose.bind(replica)
-  const propose: typeof replica.propose = (command, settle, caller) => {
-    if (!isSubjectToQuota(command) || v3.admitV2Write(commandCodec.heldBytesOf(command)))
-      proposeUnchecked(command, settle, caller)
-    else options.timers.nextTurn(() => settle({ kind: 'failed', failure: 'no-space' }))
-  }
-  // A command of v2 has an outcome of v2.
-  return Object.assign(replica as Running<StoreCommand, StoreCommandResult>, { store, v3, propose })
+  assert(recovered !== undefined, 'a replica recovers before it serves')
+  return recovered
 }
 
 /** Whether a command stores a value in the clients' keys of v2. Users and members have other paths. */

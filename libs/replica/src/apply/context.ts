@@ -15,7 +15,8 @@ export type ReplicaLifecycle = {
   readonly fail: (error: Error) => void
 }
 
-type SharedOptions = Omit<ReplicaOptions<unknown, unknown>, 'codec' | 'membership' | 'takeLeases'> & ReplicaLifecycle
+type SharedOptions = Omit<ReplicaOptions<unknown, unknown>, 'codec' | 'membership' | 'takeLeases' | 'onRecovered'> &
+  ReplicaLifecycle
 
 /** The options and dependencies that the components of the apply thread share. */
 export type ApplyThreadDeps = SharedOptions & {

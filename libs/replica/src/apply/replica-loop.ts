@@ -428,6 +428,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       return
     }
     checkRecoveredMembership(membership.view, membership.members, this.#options)
+    this.#options.onRecovered?.(this)
     membership.finishRecovery()
   }
 
@@ -441,6 +442,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       })
     const { origin } = this.#options.pipeline
     await forceNewCluster(this.#options, { membership, marker: this.#forceMarker, lastIndex, origin, request })
+    this.#options.onRecovered?.(this)
     membership.finishRecovery()
   }
 

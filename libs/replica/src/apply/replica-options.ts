@@ -96,6 +96,11 @@ export type ReplicaOptions<Command, Outcome> = StartOptions & {
   readonly loopDelaySeconds?: () => number
   /** Translates an error into the application's terms before it is logged or thrown. */
   readonly explain?: (error: Error, memberId: string | undefined) => Error
+  /**
+   * Called once, when the log has been read and the peer port is open, before the member looks for a leader. The replica
+   * refuses proposals and reads until its start has resolved. An exception fails the start.
+   */
+  readonly onRecovered?: ((replica: RunningReplica<Command, Outcome>) => void) | undefined
   /** Called while the member serves, after each batch of entries or a snapshot, with the last applied index. */
   readonly onApplied?: ((index: number) => void) | undefined
   /** Called while the member serves, when its leader changes. `leaderId` is undefined during an election. */

@@ -498,6 +498,8 @@ export class RaftDriver {
 
   /** A leader transfers its leadership first, which spares the cluster an election timeout. */
   #beginShutdown(): void {
+    // Store the commit index, so that the next start has all applied entries before it hears from a leader.
+    this.#options.log.writeHardState()
     const transferee = pickTransferee(this.#raft)
     this.#shutdown = { closeLogAtMs: transferee === undefined ? 0 : this.#options.monotonicMs() + leadershipTransferMs }
     if (transferee !== undefined) this.#raft.transferLeadership(transferee)

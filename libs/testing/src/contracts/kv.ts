@@ -13,9 +13,9 @@ import {
   type KvEvent,
   type PutOptions,
   type Revision,
-  toRevision,
   withLock,
 } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { isClusterError, type Result, seededRandom } from '@cluster/prelude'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createModelKv } from '../fakes/model-kv.ts'

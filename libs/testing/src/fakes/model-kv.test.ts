@@ -1,5 +1,5 @@
 import type { KvEvent } from '@cluster/kv'
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { isClusterError } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
 import { createManualClock } from '../manual-clock.ts'

@@ -14,7 +14,6 @@ import {
   type KvSnapshot,
   type PutOptions,
   type Revision,
-  toRevision,
 } from '@cluster/kv'
 import {
   ancestorKeys,
@@ -23,6 +22,7 @@ import {
   isKeyUnderPrefix,
   parseDeleteOptions,
   parsePutOptions,
+  toRevision,
   toWellFormed,
   validateAbortSignal,
   validateWatchArguments,

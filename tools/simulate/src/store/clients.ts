@@ -1,5 +1,5 @@
 /** Simulated clients that write and read a few keys, and report each answer to the checker of the member's history. */
-import { type RunningReplica, submitCommand } from '@cluster/kv-server/internal/one-thread'
+import { type RunningReplica, submitCommand } from '@cluster/kv-server/internal'
 import type { StoreCommand } from '@cluster/kv-store'
 import type { Entry } from '@cluster/raft'
 import { readProposalTimeMs } from '@cluster/replica/internal'

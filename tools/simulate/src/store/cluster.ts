@@ -1,5 +1,5 @@
 /** The machines of a run with their network and clients, and the invariants that are checked across them. */
-import type { Replica } from '@cluster/kv-server/internal/one-thread'
+import type { Replica } from '@cluster/kv-server/internal'
 import type { Raft } from '@cluster/raft'
 import type { MembershipView } from '@cluster/replica/internal'
 import { type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'

@@ -2,7 +2,7 @@
  * Simulated holders of leased keys, as fleet's machines, locks and claims are. Each takes a key, renews it at any member
  * (sometimes at the last moment), and then abandons it. A key must not expire while its holder may rely on it.
  */
-import { type RunningReplica, submitLeased } from '@cluster/kv-server/internal/one-thread'
+import { type RunningReplica, submitLeased } from '@cluster/kv-server/internal'
 import type { StoreCommand } from '@cluster/kv-store'
 import { type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'
 import type { CalledMachine } from './clients.ts'

@@ -2,7 +2,7 @@
  * A machine that runs one member of the store: the real replica, consensus, log and transport of `kvd`, in one thread.
  * Like a service manager, it restarts the member after a crash, and it checks the reason of every exit.
  */
-import type { RunningReplica } from '@cluster/kv-server/internal/one-thread'
+import type { RunningReplica } from '@cluster/kv-server/internal'
 import { isClusterError } from '@cluster/prelude'
 import { type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'
 import type { History } from './history.ts'

@@ -7,7 +7,7 @@ import {
   type MemberSettings,
   type RunningReplica,
   startStoreReplica,
-} from '@cluster/kv-server/internal/one-thread'
+} from '@cluster/kv-server/internal'
 import { isClusterError, type Logger, seededRandom, silentMeter } from '@cluster/prelude'
 import { Raft, type RaftOptions, type Ready } from '@cluster/raft'
 import {

@@ -1,5 +1,5 @@
 /** Sends requests to the real `/v2/members` handler of a member, without HTTP. */
-import { createMembersHandler, type Replica } from '@cluster/kv-server/internal/one-thread'
+import { createMembersHandler, type Replica } from '@cluster/kv-server/internal'
 import { violated } from '@cluster/testing/internal/sim'
 
 export type MembersRequest = {

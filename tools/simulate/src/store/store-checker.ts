@@ -1,5 +1,5 @@
 /** Checks the guarantees that clients of a replicated store have at any member. A violation ends the simulation. */
-import type { Replica } from '@cluster/kv-server/internal/one-thread'
+import type { Replica } from '@cluster/kv-server/internal'
 import type { Store, StoreCommand, StoreCommandResult, StoreEvent, StoreNode } from '@cluster/kv-store'
 import { violated } from '@cluster/testing/internal/sim'
 

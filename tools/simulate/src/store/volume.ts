@@ -1,6 +1,6 @@
 /** A data directory that an operator can unmount, copy or back up. */
-import type { StoresAtEntry } from '@cluster/kv-server/internal/backups'
-import { type RestoredMember, type StoreFiles, writeStoreFiles } from '@cluster/kv-server/internal/restore'
+import type { StoresAtEntry } from '@cluster/kv-server/internal'
+import { type RestoredMember, type StoreFiles, writeStoreFiles } from '@cluster/kv-server/internal'
 import type { PeerLogLossDetector } from '@cluster/replica/internal'
 import type { SimulationEnvironment } from '@cluster/testing/internal/sim'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'

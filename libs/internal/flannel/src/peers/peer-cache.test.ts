@@ -1,4 +1,4 @@
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { emptyNetworkState } from '@cluster/net-state'
 import { parseNetworkConfig } from '@cluster/subnet'
 import { parseNet4 } from '@cluster/subnet/internal'

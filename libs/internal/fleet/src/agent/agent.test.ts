@@ -1,4 +1,4 @@
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { createHandle, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { defaultPolicy } from '@cluster/scheduler'
 import { createManualClock } from '@cluster/testing'

@@ -1,4 +1,4 @@
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { expect, it } from 'vitest'
 import { encodeJobObject, encodeUnitText } from '../registry/codec.ts'
 import { createKeyspace, type ParsedKey } from '../registry/keyspace.ts'

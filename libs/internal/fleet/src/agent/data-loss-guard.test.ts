@@ -1,4 +1,4 @@
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { encodeJobObject, encodeUnitText } from '../registry/codec.ts'

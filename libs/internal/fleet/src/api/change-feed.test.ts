@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import type { ObservedCluster, RegistryChange } from '../observed-cluster.ts'

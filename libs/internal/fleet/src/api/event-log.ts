@@ -2,7 +2,7 @@
 
 import type { EventQuery, RecordedEvent } from '@cluster/fleet-api'
 import { describeEvent, lastTimeOf } from '@cluster/fleet-api'
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { isClusterError } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import { checkUnitName, parseFleetName } from '@cluster/unit-file/internal'

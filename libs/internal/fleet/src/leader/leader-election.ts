@@ -6,7 +6,8 @@
  * registry (docs/decisions/031-locks.md).
  */
 
-import type { Lease, Revision } from '@cluster/kv'
+import type { Revision } from '@cluster/kv'
+import type { Lease } from '@cluster/kv/internal'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { baseEngineVersion, encodeLease } from '../registry/codec.ts'
 import type { CandidateContext } from './context.ts'

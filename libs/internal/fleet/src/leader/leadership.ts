@@ -4,7 +4,8 @@
  *
  * @see docs/decisions/036-one-leadership.md
  */
-import type { Key, Lease } from '@cluster/kv'
+import type { Key } from '@cluster/kv'
+import type { Lease } from '@cluster/kv/internal'
 import { allowManyListeners, createTrigger } from '@cluster/prelude'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { clusterVersionOf, engineVersion } from '../registry/cluster-version.ts'

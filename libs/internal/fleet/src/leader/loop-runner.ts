@@ -1,5 +1,6 @@
 /** Runs one of the leader's loops: fences its writes, and holds each round back until the view has them. */
-import type { Key, Kv, Lease } from '@cluster/kv'
+import type { Key, Kv } from '@cluster/kv'
+import type { Lease } from '@cluster/kv/internal'
 import { isKeyUnderPrefix } from '@cluster/kv/internal'
 import { createSerialQueue, createTrigger, getOrCreate } from '@cluster/prelude'
 import { runReconcileLoop } from '../reconcile-loop.ts'

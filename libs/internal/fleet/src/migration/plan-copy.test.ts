@@ -1,4 +1,5 @@
-import { type KvEntry, toRevision } from '@cluster/kv'
+import type { KvEntry } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { expect, it } from 'vitest'
 import { planCopy } from './plan-copy.ts'
 

@@ -1,4 +1,4 @@
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { describe, expect, it } from 'vitest'
 import { toSchedulerState, unitCurrentState, unitStatesOnLiveMachines } from './cluster-view.ts'
 import { encodeJobObject, encodeMachine, encodeUnitState, encodeUnitText } from './codec.ts'

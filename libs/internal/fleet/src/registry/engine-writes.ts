@@ -2,7 +2,9 @@
  * The leader's writes: placements, its lease, assignments and garbage collection. Placements and the
  * lease are conditional writes, so two engines that both act do no harm. Source: docs/rules/fleet.md §4, §5.1.
  */
-import { type Kv, type KvEntry, type LeaseOptions, type Revision, tryAcquireLease } from '@cluster/kv'
+import type { Kv, KvEntry, Revision } from '@cluster/kv'
+import type { LeaseOptions } from '@cluster/kv/internal'
+import { tryAcquireLease } from '@cluster/kv/internal'
 import { decodeEngineLeaseEntry, type KeyRevision } from './cluster-view.ts'
 import { baseEngineVersion, encodeLease } from './codec.ts'
 import { atRevision, createKeyClient } from './key-client.ts'

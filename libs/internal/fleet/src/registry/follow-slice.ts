@@ -16,9 +16,8 @@ import {
   KvError,
   type KvSnapshot,
   type PrefixView,
-  toRevision,
 } from '@cluster/kv'
-import { createMirror } from '@cluster/kv/internal'
+import { createMirror, toRevision } from '@cluster/kv/internal'
 import type { Clock, Random } from '@cluster/prelude'
 import { isBackupJob } from './backup-records.ts'
 import { decodeJobObject, decodeMachineAssignment } from './codec.ts'

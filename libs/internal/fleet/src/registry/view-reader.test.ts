@@ -1,4 +1,5 @@
-import { type Key, type KvEntry, toRevision } from '@cluster/kv'
+import type { Key, KvEntry } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { ClusterView } from './cluster-view.ts'

@@ -1,4 +1,4 @@
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { defaultPolicy, planCluster } from '@cluster/scheduler'
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { expect } from 'vitest'

@@ -13,12 +13,7 @@ import {
   type ResponseHeader,
 } from '@cluster/etcd-api'
 import { GrpcError, type Method, type MethodHandler, type ServerCall } from '@cluster/grpc'
-import {
-  createV3Api,
-  createV3AuthReader,
-  defaultV3Settings,
-  type RunningReplica,
-} from '@cluster/kv-server/internal/one-thread'
+import { createV3Api, createV3AuthReader, defaultV3Settings, type RunningReplica } from '@cluster/kv-server/internal'
 import { silentLogger, silentMeter } from '@cluster/prelude'
 import { defaultTiming } from '@cluster/replica/internal'
 import { type Process, type SimulationEnvironment, violated } from '@cluster/testing/internal/sim'

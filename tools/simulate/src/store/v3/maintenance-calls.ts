@@ -1,6 +1,6 @@
 /** Calls of the Maintenance and Cluster services: snapshots, hashes, alarms and the member list. */
 import { keyValue } from '@cluster/etcd-api'
-import { readSnapshot, type StoresAtEntry } from '@cluster/kv-server/internal/backups'
+import { readSnapshot, type StoresAtEntry } from '@cluster/kv-server/internal'
 import { violated } from '@cluster/testing/internal/sim'
 import { stateOf } from '../store-checker.ts'
 import type { V3Endpoint } from './endpoint.ts'

@@ -3,7 +3,7 @@
  * builds its own state from those events. Every answer, every watcher and every other member must agree with that state.
  */
 import { type KeyValue, keyValue, type RequestOp, type ResponseOp } from '@cluster/etcd-api'
-import type { Replica } from '@cluster/kv-server/internal/one-thread'
+import type { Replica } from '@cluster/kv-server/internal'
 import { type MvccStore, prefixRange, type WatchEvent } from '@cluster/kv-store'
 import { violated } from '@cluster/testing/internal/sim'
 import { type GrantedLease, markerKeyOf } from './granted-lease.ts'

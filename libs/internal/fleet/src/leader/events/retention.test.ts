@@ -1,4 +1,4 @@
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { expect, it } from 'vitest'
 import type { StoredEventLog } from '../../registry/event-store.ts'
 import { createKeyspace } from '../../registry/keyspace.ts'

@@ -1,5 +1,5 @@
 /** The brake's tracker under random losses, departures, returns and changes of the leader. */
-import { toRevision } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import type { EngineTask } from '@cluster/scheduler'
 import { defaultBrakePolicy } from '@cluster/scheduler'
 import { sampleSize } from '@cluster/testing/support/sample-size'

@@ -1,4 +1,5 @@
-import { type Key, type KvEntry, toRevision } from '@cluster/kv'
+import type { Key, KvEntry } from '@cluster/kv'
+import { toRevision } from '@cluster/kv/internal'
 import { defaultPolicy, type EngineTask, fleetPolicy, planCluster } from '@cluster/scheduler'
 import { runSync } from '@cluster/scheduler/internal'
 import { sampleSize } from '@cluster/testing/support/sample-size'
