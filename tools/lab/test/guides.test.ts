@@ -164,7 +164,7 @@ it('the guides work on the cluster of npm start, and what needs real machines is
       await follow({
         sh,
         save: (paths = /./) => sh(files.map(({ path, text }) => (paths.test(path) ? write(path, text) : '')).join('')),
-        type(mark, { edit = (block) => block, code = 0 } = {}) {
+        type(mark, { edit = (block: string) => block, code = 0 } = {}) {
           left.delete(mark)
           return sh(edit(blocks.get(mark) ?? expect.unreachable(mark)), code)
         },
