@@ -3,14 +3,18 @@ import { ClusterError } from '@cluster/prelude'
 
 /** The codes of `UnitFileError`. */
 export type UnitFileErrorCode =
-  /** The name of the unit to evaluate is invalid, or lacks its type, such as `.service`. */
+  /** An argument is missing or has the wrong type, or an option is unknown. The message names it. */
+  | 'unit-file/invalid-argument'
+  /** A unit name is invalid or lacks its type, such as `.service`; or a text cannot be escaped for a name, or unescaped. */
   | 'unit-file/bad-name'
   /** An edit names a section that cannot be written between brackets. */
   | 'unit-file/bad-section'
-  /** An edit names a key that cannot stand before `=`. */
+  /** An edit names a key that cannot stand before `=`, or a text is to be escaped for a key whose syntax is unknown. */
   | 'unit-file/bad-key'
-  /** An edit has a value that would be read back differently, such as one with a line break. */
+  /** A value would be read back differently, or systemd has no way to write it, such as a zero byte. */
   | 'unit-file/bad-value'
 
-/** Thrown for an invalid argument to a function of this library. */
-export class UnitFileError extends ClusterError<UnitFileErrorCode> {}
+/** Thrown for an invalid argument to a function of this library. It has a stable `code`, and a `hint` for people. */
+export class UnitFileError extends ClusterError<UnitFileErrorCode> {
+  override readonly name = 'UnitFileError'
+}

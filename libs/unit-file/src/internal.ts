@@ -90,7 +90,7 @@ export {
   goUnescapePath,
   pathEscapeProblem,
 } from './names/escape.ts'
-export { createSpecifierExpander } from './names/specifiers.ts'
+export { createSpecifierExpander, escapeSpecifiers } from './names/specifiers.ts'
 export { isLoadableName, templateOf, unitNameParts, unitTypes } from './names/unit-name.ts'
 export {
   buildClusterUnits,
@@ -142,6 +142,7 @@ export { readSections, type SystemdAssignment } from './systemd/read-systemd.ts'
 export { selectDropIns } from './systemd/select-drop-ins.ts'
 export { systemSearchPath } from './systemd/unit-search-path.ts'
 export { type CalendarField, type CalendarSpec, parseCalendar } from './values/calendar.ts'
+export { checkLiteral, escapeExpansions } from './values/command-line.ts'
 export {
   type ContainerRunCommand,
   containerRunOptionValue,
@@ -152,6 +153,7 @@ export {
 } from './values/container-run.ts'
 export {
   type Environment,
+  escapeVariables,
   expandCommandArguments,
   mergeEnvironments,
   parseEnvAssignments,

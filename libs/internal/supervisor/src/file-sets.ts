@@ -1,6 +1,7 @@
 /** Without root, the files and secrets of units cannot be where their texts name them, so the supervisor maps the paths. */
+
 import { join } from 'node:path'
-import { fileSetsDirectory, secretSetsDirectory } from '@cluster/unit-file/internal'
+import { escapeSpecifiers, fileSetsDirectory, secretSetsDirectory } from '@cluster/unit-file/internal'
 import { processSecretSetsDirectory } from './secret-sets.ts'
 
 /** The directory in which a manager's units find their file sets. */
@@ -13,7 +14,7 @@ export function withLocalSets(content: Buffer, directory: string): Buffer {
   const localPathOf = (path: string): string => {
     const local =
       path === fileSetsDirectory ? processFileSetsDirectory(directory) : processSecretSetsDirectory(directory)
-    return Buffer.from(local.replaceAll('%', '%%')).toString('latin1')
+    return Buffer.from(escapeSpecifiers(local)).toString('latin1')
   }
   return Buffer.from(content.toString('latin1').replace(setPath, localPathOf), 'latin1')
 }

@@ -2,6 +2,7 @@
  * The unit in which `HealthCheck=exec` or a session runs. It gets the `[Service]` lines of its unit and of the drop-ins as
  * text, because only text can carry a setting that this code does not know. Pure.
  */
+import { escapeSpecifiers } from '@cluster/unit-file/internal'
 import { valueOr } from '@cluster/prelude'
 import { expandSpecifiers, type UnitOption } from '@cluster/unit-file'
 import { knownOptions, unitNameParts } from '@cluster/unit-file/internal'
@@ -67,8 +68,6 @@ function directorySettings(unit: LoadedService): readonly { readonly key: string
   })
 }
 
-export const escapePercent = (text: string): string => text.replaceAll('%', '%%')
-
 /** Expands the specifiers that would have another value in the companion. `%d` stays: it has its own credentials. */
 function expandNameSpecifiers({ name, properties }: LoadedService, value: string): string {
   const values = { unitName: name, fragmentPath: String(properties['FragmentPath']) }
@@ -78,7 +77,7 @@ function expandNameSpecifiers({ name, properties }: LoadedService, value: string
     .replace(/%./g, (specifier) => (isInstance ? (ofInstance[specifier] ?? specifier) : specifier))
     .replace(/%./g, (specifier) =>
       /[nNpPjJyY]/.test(specifier) || (specifier === '%f' && !isInstance)
-        ? escapePercent(valueOr(expandSpecifiers(specifier, values), ''))
+        ? escapeSpecifiers(valueOr(expandSpecifiers(specifier, values), ''))
         : specifier,
     )
 }
@@ -100,7 +99,7 @@ export function inheritedSettings(unit: LoadedService, purpose: CompanionPurpose
     ...inherited.map(({ name, value }) => `${name}=${expandNameSpecifiers(unit, value)}`),
     // The defaults of these depend on the unit's name.
     ...['User', 'Group', 'Slice'].flatMap((key) => (unit.properties[key] ? `${key}=${unit.properties[key]}` : [])),
-    ...directories.map(({ key, item }) => `${key}=${escapePercent(JSON.stringify(item))}`),
+    ...directories.map(({ key, item }) => `${key}=${escapeSpecifiers(JSON.stringify(item))}`),
   ]
 }
 
@@ -119,7 +118,7 @@ export function renderCompanion(unit: LoadedService, socketPath: string): string
     '[Service]',
     ...inheritedSettings(unit, 'health'),
     'ExecStart=-/bin/sh',
-    ...['Input', 'Output'].map((stream) => `Standard${stream}=file:${escapePercent(socketPath)}`),
+    ...['Input', 'Output'].map((stream) => `Standard${stream}=file:${escapeSpecifiers(socketPath)}`),
     'StandardError=inherit',
     'KillSignal=SIGKILL\n',
   ].join('\n')

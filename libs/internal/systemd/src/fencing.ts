@@ -5,6 +5,8 @@
  *
  * @see docs/decisions/020-at-most-one.md
  */
+
+import { escapeSpecifiers } from '@cluster/unit-file/internal'
 import { createHash } from 'node:crypto'
 import { chmodSync, existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -102,7 +104,7 @@ CollectMode=inactive-or-failed
 
 [Service]
 Slice=system.slice
-WorkingDirectory=${folder.replaceAll('%', '%%')}
+WorkingDirectory=${escapeSpecifiers(folder)}
 SyslogIdentifier=fleet-permit
 OOMScoreAdjust=-1000
 TimeoutStopSec=1h

@@ -2,8 +2,10 @@
  * Runs a command as a transient unit and waits for it. A sandboxed daemon must not run podman directly: podman would
  * detect that it cannot mount, and cache that result for all other users.
  */
+
 import { execFile } from 'node:child_process'
 import { err, ok, type Result } from '@cluster/prelude'
+import { escapeVariables } from '@cluster/unit-file/internal'
 
 /** Resolves to undefined on success, and to the error output on failure. */
 export type CommandRunner = (argv: readonly string[], signal?: AbortSignal) => Promise<string | undefined>
@@ -19,9 +21,7 @@ export const runAsTransientUnit: CommandRunner = async (argv, signal) => {
 /** Resolves to the output on success, and to the error output on failure. */
 export const captureTransientUnit = (argv: readonly string[], signal?: AbortSignal): Promise<Result<string, string>> =>
   new Promise((resolve) => {
-    // Escape `$`, which systemd would expand as a variable.
-    const escaped = argv.map((word) => word.replaceAll('$', '$$$$'))
-    const words = ['--quiet', '--collect', '--wait', '--pipe', '--', ...escaped]
+    const words = ['--quiet', '--collect', '--wait', '--pipe', '--', ...argv.map(escapeVariables)]
     execFile(
       'systemd-run',
       words,

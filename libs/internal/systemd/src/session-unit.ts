@@ -1,30 +1,30 @@
 /** The companion unit in which a session runs, and its command line, also for a container. Pure. */
 import {
+  checkLiteral,
   containerRunOptionValue,
   countArgsBeforeImage,
   countSecretLauncherWords,
+  escapeSpecifiers,
+  escapeVariables,
   findContainerRunCommands,
   isContainerClient,
+  quoteWord,
 } from '@cluster/unit-file/internal'
 import type { UnitSessionRequest } from '@cluster/unit-manager'
 import { type SessionMarks, sessionMarks } from '@cluster/unit-manager'
-import { companionRefusal, escapePercent, inheritedSettings, type LoadedService } from './companion-unit.ts'
+import { companionRefusal, inheritedSettings, type LoadedService } from './companion-unit.ts'
 import { dbusArrayItems } from './systemd-bus.ts'
 
 /** The terminal of a session, or the sockets of its input, output and errors. */
 export type SessionFiles = { readonly tty: string } | { readonly sockets: readonly string[] }
 
-/** A word of `Exec…=` in which systemd still expands variables. No byte of it can end the word or the line. */
-const quote = (word: string): string =>
-  `"${escapePercent(word).replace(/[^\w%$@./:=,+{} -]/gu, (char) => Buffer.from(char).toString('hex').replace(/../g, '\\x$&'))}"`
-
-/** Protects a word from the expansion of variables. */
-const literal = (word: string): string => word.replaceAll('$', () => '$$')
+/** A word of `Exec…=` in which systemd still expands variables, as it does in the words that are copied from the unit. */
+const quote = (word: string): string => quoteWord(escapeSpecifiers(word))
 
 /** Runs a program by the unit's `PATH`, which systemd would not use. */
 const viaShell = ({ terminal }: UnitSessionRequest): readonly string[] => {
   const script = terminal ? 'export TERM="$1"; shift; exec "$@"' : 'exec "$@"'
-  return ['/bin/sh', '-c', literal(script), 'fleetctl', ...(terminal ? [literal(terminal.name)] : [])]
+  return ['/bin/sh', '-c', escapeVariables(script), 'fleetctl', ...(terminal ? [escapeVariables(terminal.name)] : [])]
 }
 
 /** A `docker run` or `podman run` in `ExecStart=`. */
@@ -46,7 +46,9 @@ function findContainerStart({ properties }: LoadedService): ContainerStart | und
   for (const command of dbusArrayItems(properties['ExecStartEx']).toReversed()) {
     const [, given, flags] = dbusArrayItems(command)
     const has = (flag: string): boolean => dbusArrayItems(flags).includes(flag)
-    const words = dbusArrayItems(given).map((word) => (has('no-env-expand') ? literal(String(word)) : String(word)))
+    const words = dbusArrayItems(given).map((word) =>
+      has('no-env-expand') ? escapeVariables(String(word)) : String(word),
+    )
     const launcher = words.slice(0, countSecretLauncherWords(words))
     const argv = words.slice(launcher.length)
     const line = argv.map((word) => JSON.stringify(word.replaceAll(` ${dnsWord}`, '')))
@@ -89,7 +91,7 @@ function execInContainer(
     `${call} exec "$container" /bin/sh -c '${setLimit}' </dev/null >/dev/null 2>&1 && set -- /bin/sh -c '${setLimit}; exec "$@"' fleetctl "$@"`,
     `exec ${call} exec ${options.join(' ')} "$container" "$@"`,
   ]
-  return ['/bin/sh', '-c', literal(script.join('; ')), 'fleetctl', ...client, container, ...command]
+  return ['/bin/sh', '-c', escapeVariables(script.join('; ')), 'fleetctl', ...client, container, ...command]
 }
 
 /** The options of `run` that only one container can have, or that tie it to the service. */
@@ -113,7 +115,8 @@ function taskArguments({ args, prefix }: ContainerStart): readonly string[] {
 
 function commandLines(unit: LoadedService, request: UnitSessionRequest, id: string) {
   const { command: given, mode, terminal } = request
-  const command = given.map(literal)
+  for (const [index, word] of given.entries()) checkLiteral(word, `word ${index + 1} of the command`)
+  const command = given.map(escapeVariables)
   const start = findContainerStart(unit)
   const line = (key: string, words: readonly string[]): string => `${key}${words.map(quote).join(' ')}`
   if (start === undefined) return [line('ExecStart=', [...viaShell(request), ...command])]
@@ -139,7 +142,16 @@ function commandLines(unit: LoadedService, request: UnitSessionRequest, id: stri
       ...command,
     ]),
     // podman's `--rm` is the work of a process in this cgroup, which may be ended before it is done.
-    line('ExecStopPost=-', ['/bin/sh', '-c', literal('"$@" >/dev/null 2>&1'), 'sh', ...start.client, 'rm', '-f', name]),
+    line('ExecStopPost=-', [
+      '/bin/sh',
+      '-c',
+      escapeVariables('"$@" >/dev/null 2>&1'),
+      'sh',
+      ...start.client,
+      'rm',
+      '-f',
+      name,
+    ]),
   ]
 }
 
@@ -147,7 +159,7 @@ function commandLines(unit: LoadedService, request: UnitSessionRequest, id: stri
  * The text of the companion. It is a oneshot, so its start job lasts as long as the command. It stays loaded after a
  * failure, with the exit code.
  *
- * @throws SystemdError `systemd/refused`
+ * @throws SystemdError `systemd/refused`; UnitFileError `unit-file/bad-value` for a word that no process can receive
  */
 export function renderSessionUnit(
   unit: LoadedService,
@@ -168,7 +180,7 @@ export function renderSessionUnit(
     ...commandLines(unit, request, id),
     ...('tty' in files
       ? ['StandardInput=tty-force', 'StandardOutput=tty', 'StandardError=tty', `TTYPath=${files.tty}`]
-      : files.sockets.map((path, at) => `Standard${streams[at]}=file:${escapePercent(path)}`)),
+      : files.sockets.map((path, at) => `Standard${streams[at]}=file:${escapeSpecifiers(path)}`)),
     'SendSIGHUP=yes',
     'TimeoutStopSec=5\n',
   ].join('\n')

@@ -1,4 +1,6 @@
 /** Runs the commands of `fleetctl exec` and `fleetctl run`, each in a companion unit (session-unit.ts). */
+
+import { escapeVariables } from '@cluster/unit-file/internal'
 import { execFile, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -54,7 +56,7 @@ export async function openSession(
   ensureDirectory(folder, 0o700)
   const io = await (request.terminal ? openSessionTerminal(request.terminal) : openSessionSockets(path))
   const killAll = marks === undefined ? [] : signalCommand(marks, 'KILL')
-  const words = [name, link, file, path, ...killAll.map((word) => word.replaceAll('$', () => '$$'))]
+  const words = [name, link, file, path, ...killAll.map(escapeVariables)]
   const guard = spawn('/bin/sh', ['-c', guardScript, 'sh', ...words], { stdio: ['pipe', 'ignore', 'ignore'] })
   const guardEnded = once(guard, 'close').catch(() => undefined)
   // The terminal is closed last, because systemd resets the owner of its path, which the next session may get.

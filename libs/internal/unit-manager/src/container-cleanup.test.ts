@@ -2,6 +2,8 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { sampleCommands } from '@cluster/testing/support/literal-words'
+import { renderCommandLine } from '@cluster/unit-file'
 import { expect, it, onTestFinished } from 'vitest'
 import {
   appendedBlockMarker,
@@ -139,4 +141,10 @@ it.each([
     writeFileSync(join(folder, name), '#!/bin/sh\n: > "$0.ran"', { mode: 0o755 })
   runAddedCommands(`User=app\n${lines.replace('§', folder)}`, folder, `export PATH=${folder}:$PATH`)
   expect(readdirSync(folder).some((name) => name.endsWith('.ran'))).toBe(expected)
+})
+
+it('a literal argument that reads like a docker command is left alone', () => {
+  const commands = [...sampleCommands('/opt', 200), ['/bin/echo', 'docker', 'run', 'nginx']]
+  const text = `[Service]\n${commands.map((words) => `ExecStart=${renderCommandLine(words)}\n`).join('')}`
+  expect(withContainerDns(withContainerCleanup('a.service', text))).toBe(text)
 })

@@ -6,10 +6,12 @@
  * containers get a label, and an `ExecStopPost=` stops every container with that label. systemd reports the unit as
  * stopped only after that command.
  */
+
 import type { UnitOption } from '@cluster/unit-file'
 import {
   type ContainerRunCommand,
   containerRunOptionValue,
+  escapeVariables,
   findContainerRunCommands,
   readOptions,
 } from '@cluster/unit-file/internal'
@@ -161,4 +163,4 @@ function removalLines(label: string, run: ContainerRunCommand, { setPath, client
 
 /** Wraps a script for `Exec…=` and discards its output, so that the log tail shows the unit's own output. */
 export const silentShellCommand = (script: string): string =>
-  `/bin/sh -c 'exec >/dev/null 2>&1; ${script.replaceAll('$', '$$$$')}'`
+  `/bin/sh -c 'exec >/dev/null 2>&1; ${escapeVariables(script)}'`

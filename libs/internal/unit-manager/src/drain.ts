@@ -2,7 +2,9 @@
  * `DrainSec=`: a service serves on for a while after it was told to stop, so that its clients can leave. The wait is the
  * first `ExecStop=`: the unit is `deactivating` at once, and every kind of stop drains, also one without fleetd.
  */
+
 import type { ExecCommand } from '@cluster/unit-file'
+import { escapeLiteralValue } from '@cluster/unit-file'
 import { isStopTimeoutKey, parseBoolean, parseTimeSpan, readSections } from '@cluster/unit-file/internal'
 import { appendedBlockMarker, silentShellCommand } from './container-cleanup.ts'
 
@@ -45,7 +47,7 @@ export function withDrain(text: string, drainMs: number, cancelPath = ''): strin
   const lines = [
     // A list cannot be prepended to, so it is reset and written again.
     'ExecStop=',
-    `ExecStop=-${silentShellCommand(script)} ${drainName} ${JSON.stringify(cancelPath).replace(/[%$]/g, '$&$&')}`,
+    `ExecStop=-${silentShellCommand(script)} ${drainName} ${escapeLiteralValue('Service', 'ExecStop', cancelPath)}`,
     ...stops.slice(stops.lastIndexOf('') + 1).map((command) => `ExecStop=${command}`),
     ...(timeout === 'infinity' || timeoutMs === 0 ? [] : [`TimeoutStopSec=${timeoutMs + drainMs}ms`]),
   ]

@@ -2,9 +2,11 @@
  * Adds an `ExecStartPre=` that pulls a unit's container image. `docker run` would pull a missing image itself, but the
  * unit would be reported as active during the download, or hit its start timeout.
  */
+
 import type { UnitOption } from '@cluster/unit-file'
 import {
   type ContainerRunCommand,
+  escapeVariables,
   findContainerRunCommands,
   shippedImageDirectory,
   withoutSecretLauncher,
@@ -54,6 +56,6 @@ export function imagePullUnitLines(options: readonly UnitOption[]): readonly str
   const hasTime = canAskForTime || limit !== undefined || values(/^Type$/).at(-1) === 'oneshot'
   return [
     ...(hasTime ? [] : [`TimeoutStartSec=${pullTimeoutSeconds}`]),
-    `ExecStartPre=/bin/sh -c '${setPath}${script.replaceAll('$', '$$$$')}' sh ${run.image}`,
+    `ExecStartPre=/bin/sh -c '${setPath}${escapeVariables(script)}' sh ${run.image}`,
   ]
 }

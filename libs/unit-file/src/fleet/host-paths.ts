@@ -3,6 +3,7 @@ import { valueOr } from '@cluster/prelude'
 import { expandSpecifiers, placeholderSpecifierContext } from '../names/specifiers.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { quoteWord } from '../syntax/words.ts'
+import { escapeVariables } from '../values/exec-environment.ts'
 import { readSettingValues } from './settings.ts'
 
 /** Without a unit's name, the specifiers stay as they are written. */
@@ -38,9 +39,7 @@ const script = [
 /** The value of `ExecStartPre=` that creates the paths, as root like docker; `undefined` if there are none. */
 export function renderHostPathCommand(options: readonly UnitOption[]): string | undefined {
   const paths = writtenPaths(options).map(quoteWord)
-  return paths.length === 0
-    ? undefined
-    : `+/bin/sh -c '${script}' CreateHostPath ${paths.join(' ')}`.replaceAll('$', '$$$$')
+  return paths.length === 0 ? undefined : escapeVariables(`+/bin/sh -c '${script}' CreateHostPath ${paths.join(' ')}`)
 }
 
 /** Whether a command is that of `renderHostPathCommand`. Its words are only paths, whatever they look like. */

@@ -88,6 +88,9 @@ export type SpecifierError = { readonly specifier: string; readonly message: str
  */
 export const expandSpecifiers = (text: string, values: SpecifierValues): Expansion => expand(text, values, lookUps)
 
+/** Protects a text from the expansion of specifiers. */
+export const escapeSpecifiers = (text: string): string => text.replaceAll('%', '%%')
+
 /** `expandSpecifiers` as `systemctl enable` does it in `[Install]`: unit name, host and user, but no paths. */
 export const expandInstallSpecifiers = (text: string, values: SpecifierValues): Expansion =>
   expand(text, values, Object.fromEntries([...'ijnNpaAbBHlqmMovwWgGuU'].map((letter) => [letter, lookUps[letter]])))

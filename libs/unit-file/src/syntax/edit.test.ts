@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { UnitFileError } from '../errors.ts'
-import { addValue, escapeLiteralValue, removeValue, setValue } from './edit.ts'
+import { escapeLiteralValue } from '../values/literal-value.ts'
+import { addValue, removeValue, setValue } from './edit.ts'
 import { parseUnitFile, renderUnitFile, type UnitFile } from './source.ts'
 
 const set = (source: string, section: string, key: string, value: string): string =>
@@ -90,14 +91,6 @@ it('edits compose', () => {
   expect(renderUnitFile(file)).toBe('[Service]\nRestart=always\nEnvironment="WHO=a b"\n')
 })
 
-it.each([
-  ['Service', 'Environment', 'A=100% "x"', '"A=100%% \\"x\\""'],
-  ['Unit', 'Description', '"100%"', '"100%%"'],
-  ['Unit', 'Unknown', '100% x', '100% x'],
-])('[%s] %s means %j when it is written %j', (section, key, meant, written) => {
-  expect(escapeLiteralValue(section, key, meant)).toBe(written)
-})
-
 const assignmentsOf = (file: UnitFile) =>
   file.blocks.flatMap((block) =>
     block.kind === 'assignment' ? [{ section: block.section ?? '', key: block.key, value: block.value }] : [],
@@ -175,7 +168,6 @@ describe('of any file', () => {
       fc.property(any, any, any, any, (content, section, key, newValue) => {
         const file = parseUnitFile(content)
         removeValue(file, section, key)
-        escapeLiteralValue(section, key, newValue)
         for (const edit of [setValue, addValue]) {
           try {
             edit(file, section, key, newValue)

@@ -6,8 +6,14 @@ import { groupBy } from '@cluster/prelude'
 import { UnitFileError, type UnitFileErrorCode } from '../errors.ts'
 import { byteLength } from './byte-text.ts'
 import { knownOption } from './known-options.ts'
-import { isComment, parseUnitFile, type UnitFile, type UnitFileBlock } from './source.ts'
-import { quoteWord } from './words.ts'
+import {
+  endsInBackslash,
+  isComment,
+  parseUnitFile,
+  stripWhitespace,
+  type UnitFile,
+  type UnitFileBlock,
+} from './source.ts'
 
 /**
  * Returns the file with `value` as the effective value of a key.
@@ -50,16 +56,6 @@ export function removeValue(file: UnitFile, section: string, key: string, value?
   return found.length === 0 ? file : withBlocks(file, new Map(found.map((index) => [index, removed])))
 }
 
-/**
- * Escapes a text so that systemd reads it literally for this key: quoted if the key unquotes, with `%` doubled if it
- * expands specifiers. The text is unchanged for an unknown key.
- */
-export function escapeLiteralValue(section: string, key: string, text: string): string {
-  const option = knownOption(section, key)
-  const undone = option?.specifiers ? text.replaceAll('%', '%%') : text
-  return option?.split?.startsWith('escaped') ? quoteWord(undone) : undone
-}
-
 type Assignment = { readonly section: string; readonly key: string; readonly value: string }
 
 /** Returns the assignment, or throws if it would not parse back unchanged. */
@@ -87,10 +83,12 @@ type Reason = readonly [message: string, hint: string]
 const tooLong: Reason = ['is longer than 1 MiB', 'put it into a file that the program reads']
 
 function valueProblem(value: string): Reason | undefined {
-  if (/[\0\r\n]/.test(value)) return ['holds a line end or a zero byte', 'write it as an escape: \\n, \\x00']
+  if (/[\0\r\n]/.test(value))
+    return ['holds a line end or a zero byte', 'escape it with escapeLiteralValue() or renderCommandLine()']
   if (/^[ \t]|[ \t]$/.test(value))
     return ['begins or ends with a blank', 'put it in quotes: escapeLiteralValue() does it']
-  if (value.endsWith('\\')) return ['ends in a backslash, which would join the next line to it', 'double the backslash']
+  if (endsInBackslash(value))
+    return ['ends in a backslash, which would join the next line to it', 'double the backslash']
   if (/[\ud800-\udfff]/u.test(value)) return ['is not UTF-8', 'write the bytes as escapes: \\xe9']
   return undefined
 }
@@ -132,7 +130,7 @@ const replaced =
     // An empty “Key =” has no space after the “=”, so add one to match.
     const gap = block.value === '' && / =$/.test(head) && value !== '' ? ' ' : ''
     const end = block.lines.at(-1)?.end ?? ''
-    const line = `${indentOf(block)}${head}${gap}${value}`.trimEnd() + end
+    const line = indentOf(block) + stripWhitespace(`${head}${gap}${value}`) + end
     const above = comments.map(({ text, end: commentEnd }) => text + (commentEnd || '\n')).join('')
     return `${hasMark ? `${byteOrderMark}${above === '' ? '' : '\n'}` : ''}${above}${line}`
   }
@@ -167,7 +165,7 @@ function withBlocks({ blocks }: UnitFile, changes: ReadonlyMap<number, Change>):
 function insertAfter(file: UnitFile, index: number, { key, value }: Assignment): UnitFile {
   const neighbour = file.blocks[index]
   const indent = neighbour?.kind === 'assignment' ? indentOf(neighbour) : ''
-  return insertText(file, index + 1, `${indent}${key}${equalsOf(file)}${value}`.trimEnd() + lineEndOf(file))
+  return insertText(file, index + 1, indent + stripWhitespace(`${key}${equalsOf(file)}${value}`) + lineEndOf(file))
 }
 
 function insertIntoSection(file: UnitFile, assignment: Assignment): UnitFile {
@@ -187,7 +185,7 @@ function insertSection(file: UnitFile, { section, key, value }: Assignment): Uni
   const before = blocks[at - 1]
   const blankBefore = before === undefined || before.kind === 'blank' ? '' : end
   const blankAfter = at < blocks.length ? end : ''
-  const line = `${key}${equalsOf(file)}${value}`.trimEnd()
+  const line = stripWhitespace(`${key}${equalsOf(file)}${value}`)
   return insertText(file, at, `${blankBefore}[${section}]${end}${line}${end}${blankAfter}`)
 }
 

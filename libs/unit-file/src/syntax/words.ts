@@ -131,11 +131,18 @@ export function wordsUntilError(
 }
 
 /** Quotes and escapes a word, so that `splitWords(…, cEscapedWordSyntax)` returns it unchanged. */
-export function quoteWord(word: string): string {
-  if (/^[\w./:@%+=,~-]+$/.test(word)) return word
-  const hex = (character: string) => `\\x${(character.charCodeAt(0) & 0xff).toString(16).padStart(2, '0')}`
-  return `"${word.replace(/["\\]/g, '\\$&').replace(/[\0-\x1f\x7f\udc80-\udcff]/gu, hex)}"`
-}
+export const quoteWord = (word: string): string => (isPlainWord(word) ? word : `"${escapeCharacters(word)}"`)
+
+/** Whether a word means the same with and without quotes, in every syntax. */
+export const isPlainWord = (word: string): boolean => /^[\w./:@%+=,~-]+$/.test(word)
+
+/** Writes C escapes for double quotes, backslashes, and the characters that end a line or are not valid in a unit file. */
+export const escapeCharacters = (text: string): string =>
+  text.replace(/["\\]/g, '\\$&').replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Cs}\p{Noncharacter_Code_Point}]/gu, hexEscapeBytes)
+
+/** Writes each UTF-8 byte of a text as `\xhh`. */
+export const hexEscapeBytes = (text: string): string =>
+  Array.from(encodeText(text), (byte) => `\\x${byte.toString(16).padStart(2, '0')}`).join('')
 
 /** Decodes C escapes without splitting; `undefined` if one is unknown. `zero` says whether `\x00` is allowed. */
 export function decodeCEscapes(text: string, zero: 'refused' | 'allowed' = 'refused'): string | undefined {

@@ -57,6 +57,9 @@ export function expandArguments(argv: readonly string[], environment: Environmen
   })
 }
 
+/** Protects a word of a command from the expansion of variables. */
+export const escapeVariables = (word: string): string => word.replaceAll('$', () => '$$')
+
 /** `${NAME:…}` is not supported in commands and stays, as does an unclosed `${`. */
 const expandBraces = (word: string, environment: Environment): string =>
   word.replace(/\$\$|\$\{([^}:]*)([}:]?)/g, (found, name: string, end?: string) =>

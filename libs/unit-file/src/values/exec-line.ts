@@ -55,12 +55,8 @@ function readCommand(line: string, expand: SpecifierExpander, parsed: Parsed): s
     return complain(`Failed to resolve unit specifiers in '${written}'`, expanded.error.message, 'bad-specifier')
   }
   const path = expanded.value
-  if (path === '') return complain('Empty path in command line', `'${line}'`)
-  if (/[\0-\x1f"'\\\x7f]/.test(path)) return complain('Executable name contains special characters', path)
-  if (path.endsWith('/')) return complain('Executable path specifies a directory', path)
-  if (!isPathLengthValid(path) || (!path.startsWith('/') && /^\.\.?$|\//.test(path))) {
-    return complain('Neither a valid executable name nor an absolute path', path)
-  }
+  const problem = programProblem(path)
+  if (problem !== undefined) return complain(problem, path === '' ? `'${line}'` : path)
 
   const argv: string[] = ownArgv0 ? [] : [path]
   let index = first.rest
@@ -90,6 +86,15 @@ function readCommand(line: string, expand: SpecifierExpander, parsed: Parsed): s
   if (argv.length === 0) return complain('Empty executable name or zeroeth argument', line)
   parsed.commands.push({ path: simplifyPath(path), argv, flags })
   return more ? line.slice(index) : undefined
+}
+
+/** systemd's message if it refuses this path of a program. */
+export function programProblem(path: string): string | undefined {
+  if (path === '') return 'Empty path in command line'
+  if (/[\0-\x1f"'\\\x7f]/.test(path)) return 'Executable name contains special characters'
+  if (path.endsWith('/')) return 'Executable path specifies a directory'
+  const isValid = isPathLengthValid(path) && (path.startsWith('/') || !/^\.\.?$|\//.test(path))
+  return isValid ? undefined : 'Neither a valid executable name nor an absolute path'
 }
 
 /** Reads a word and decodes its C escapes. Unknown escapes are kept, with a warning. */

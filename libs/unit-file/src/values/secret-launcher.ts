@@ -2,6 +2,7 @@
  * The words before `podman run` that put secrets into its environment, from where `--env NAME` takes them. A command line
  * would show a value to every user, and an `--env-file` cannot hold a line break.
  */
+import { escapeExpansions } from './command-line.ts'
 
 /** The `$0` of the script, by which a launcher is recognized. */
 const marker = 'fleet-secrets'
@@ -17,7 +18,7 @@ const script = [
 /** The start of an `Exec…=` value that sets each variable to the content of a file. Empty without variables. */
 export function renderSecretLauncher(filesByVariable: ReadonlyMap<string, string>): string {
   const pairs = Array.from(filesByVariable, ([variable, file]) => `${file}:${variable}`)
-  return pairs.length === 0 ? '' : `/bin/sh -c '${script.replace(/[$%]/g, '$&$&')}' ${marker} ${pairs.join(' ')} -- `
+  return pairs.length === 0 ? '' : `/bin/sh -c '${escapeExpansions(script)}' ${marker} ${pairs.join(' ')} -- `
 }
 
 const launcher = new RegExp(`^/bin/sh -c '[^']*' ${marker} .*? -- `)

@@ -124,7 +124,7 @@ export const streamBugs: readonly PlantedBug[] = [
     about: 'systemd expands the specifiers in an argument.',
     promise: ['docs/security.md', '[^exec-quoting]'],
     file: 'libs/internal/systemd/src/session-unit.ts',
-    find: 'escapePercent(word)',
+    find: 'escapeSpecifiers(word)',
     replace: 'word',
     test: ['libs/internal/systemd/src/session-unit.test.ts', 'no word of a command'],
   },

@@ -1,4 +1,5 @@
 /** Converts a service's `volumes`, `secrets` and `configs`. */
+import { escapeExpansions } from '@cluster/unit-file/internal'
 import { isPathWithin } from '@cluster/prelude'
 import { canHoldData } from '@cluster/unit-file/internal'
 import { joinPath, readBytes, resolvePath } from '../directory.ts'
@@ -8,7 +9,7 @@ import type { Place } from '../problem.ts'
 import { derive, literal, type Value } from '../value.ts'
 import { addPlainFile, addSecret, type Context, resourceNameOf, secretBytesMax } from './context.ts'
 import { isPassword } from './passwords.ts'
-import { createQuadletWriter, escapeExpansions, type QuadletWriter } from './quadlet-writer.ts'
+import { createQuadletWriter, type QuadletWriter } from './quadlet-writer.ts'
 import { isWithheld, privacyOf, quoteFleetPath, ship } from './shipping.ts'
 
 /** A service that is being converted. */

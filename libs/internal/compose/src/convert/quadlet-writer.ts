@@ -2,6 +2,7 @@
  * Writes one Quadlet file. A value passes through Quadlet's parser and then systemd's, and must arrive unchanged. Values
  * that must not be in the text go into secrets of the file's own, from which systemd or podman reads them.
  */
+import { escapeExpansions } from '@cluster/unit-file/internal'
 import { hasPasswordVariable, isPassword, type Part, splitCommand, splitSetting } from './passwords.ts'
 import { addSecret, type Context } from './context.ts'
 import { type Value } from '../value.ts'
@@ -12,9 +13,6 @@ import { getOrCreate } from '@cluster/prelude'
 export type QuadletWriter = ReturnType<typeof createQuadletWriter>
 
 type Line = { readonly key: string; readonly value: string; readonly at: Place }
-
-/** systemd expands specifiers and variables in the command that Quadlet makes. */
-export const escapeExpansions = (text: string): string => text.replace(/[%$]/g, '$&$&')
 
 /** `apply` would take this text for one of its own placeholders or paths. */
 const isReserved = (text: string): boolean => text.includes('{FLEET_') || text.includes(fileSetsDirectory)

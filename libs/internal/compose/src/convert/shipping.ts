@@ -1,5 +1,5 @@
 /** Decides which files of the project's directory travel with the units. */
-import { fileNameOf, holdsPrivateKey } from '@cluster/unit-file/internal'
+import { escapeSpecifiers, fileNameOf, holdsPrivateKey } from '@cluster/unit-file/internal'
 import { type DirectoryEntry, joinPath, readBytes, textBytesMax } from '../directory.ts'
 import type { Place } from '../problem.ts'
 import type { Context } from './context.ts'
@@ -75,4 +75,4 @@ export function ship(
 }
 
 /** Quotes a path for the keys of `[X-Fleet]` that take a list. */
-export const quoteFleetPath = (path: string): string => (/\s/.test(path) ? `"${path}"` : path).replaceAll('%', '%%')
+export const quoteFleetPath = (path: string): string => escapeSpecifiers(/\s/.test(path) ? `"${path}"` : path)

@@ -3,10 +3,12 @@
 import { readFleetSettings } from '@cluster/unit-file'
 import {
   type ContainerRunCommand,
+  escapeVariables,
   filesPlaceholder,
   findContainerRunCommands,
   imageLoadCommand,
   isQuadletFile,
+  quoteWord,
   readsOciDirectories,
   shippedImageDirectory,
   shippedImageName,
@@ -66,7 +68,7 @@ export function attachImages(draft: Draft, root: string, context: ImageContext):
     }, value)
   const loads = images.map(({ run: { client, rights }, path }) => {
     const [shell, flag, script = '', ...args] = imageLoadCommand(client, `${root}/${path}`)
-    return `${rights}${shell} ${flag} '${script.replaceAll('$', '$$$$')}' ${args.join(' ')}`
+    return `${rights}${shell} ${flag} '${escapeVariables(script)}' ${args.map(quoteWord).join(' ')}`
   })
   const options = draft.options.map((option) => ({ ...option, value: renamed(option.value) }))
   return {
