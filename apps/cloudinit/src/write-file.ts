@@ -1,7 +1,7 @@
 /** Compares a file of the document with the machine, and plans its replacement. */
 import { mayHoldSecret, type WriteFileStep } from '@cluster/cloud-config'
 import { type FileOwner, writeFileAtomic } from '@cluster/fs'
-import { encodeText } from '@cluster/unit-file'
+import { encodeText } from '@cluster/unit-file/internal'
 import { diffLines } from './diff-lines.ts'
 import type { RunProgram } from './host.ts'
 import type { PlannedHostChange } from './planned-change.ts'

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { ProvisioningStep } from '@cluster/cloud-config'
 import { writeFileAtomic } from '@cluster/fs'
-import { encodeText } from '@cluster/unit-file'
+import { encodeText } from '@cluster/unit-file/internal'
 import * as v from 'valibot'
 import { inspectFile, withCreatedParent } from './safe-path.ts'
 

@@ -1,8 +1,7 @@
 /** The console can do nothing that fleetctl cannot: the command that it prints makes the same requests as its action. */
 import { type Action, openSession, type QueryOf, type ValueOf, type ViewName } from '@cluster/cluster-view'
 import { valueOr } from '@cluster/prelude'
-import { hashOptions } from '@cluster/unit-file'
-import { readOptions } from '@cluster/unit-file/internal'
+import { hashOptions, readOptions } from '@cluster/unit-file/internal'
 import { expect, it, onTestFinished } from 'vitest'
 import { service } from './running-world.ts'
 import { advance, createWorld, first, fleetctlIn, second, type World } from './world.ts'

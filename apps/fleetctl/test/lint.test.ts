@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { lintExamples } from '@cluster/testing/support/lint-examples'
-import { encodeText, lintCatalogue } from '@cluster/unit-file'
+import { encodeText, lintCatalogue } from '@cluster/unit-file/internal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { createWorld, fleetctlIn, readOnlyEmptyWorld, unitsIn } from './world.ts'
 

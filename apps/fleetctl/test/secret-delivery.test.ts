@@ -1,7 +1,7 @@
 /** Secrets from `secret set` to the memory of the machines that run their units, and out of it again. */
 import { createKeyspace, createRegistry } from '@cluster/fleet'
 import { createFakeAgeCipher, createTestCluster, fakeAgeKey, type TestClusterOptions } from '@cluster/testing/internal'
-import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
+import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { advance, fleetctlIn, machines, type World, worldAround } from './world.ts'
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expandQuadletArguments } from '@cluster/fleet-ops/internal'
 import { createFileReader } from '@cluster/fleet-ops/internal/node'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { beforeEach, expect, it } from 'vitest'
 
 let root = ''

@@ -1,5 +1,5 @@
 import { readConfig } from '@cluster/daemon'
-import { defaultBrakePolicy } from '@cluster/scheduler'
+import { defaultBrakePolicy } from '@cluster/scheduler/internal'
 import { describe, expect, it } from 'vitest'
 import {
   checkConfig,

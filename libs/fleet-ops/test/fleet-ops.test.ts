@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { chooseUnit, createFleetOps, type FleetOpsEvent, watchClusterChanges } from '@cluster/fleet-ops/internal'
 import { openDirectory } from '@cluster/fleet-ops/internal/node'
 import { createTestCluster } from '@cluster/testing/internal'
-import { hashOptions } from '@cluster/unit-file'
+import { hashOptions } from '@cluster/unit-file/internal'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 const service = (program: string, ...lines: readonly string[]): string =>

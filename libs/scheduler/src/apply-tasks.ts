@@ -1,6 +1,7 @@
 /** Applies the engine's tasks to a cluster state, with the same preconditions as the writes to the store. */
 
-import type { ClusterState, Unit } from './model.ts'
+import { checkTaskList, readState } from './input.ts'
+import type { ClusterInput, ClusterState, Unit } from './model.ts'
 import type { EngineTask } from './rules/reason.ts'
 
 /**
@@ -8,9 +9,11 @@ import type { EngineTask } from './rules/reason.ts'
  * on that machine, and scheduled only if it has none. A task for an unknown unit changes `orphanTargets`.
  */
 export function applyTasks<UnitData = unknown, MachineData = unknown>(
-  state: ClusterState<UnitData, MachineData>,
+  given: ClusterInput<UnitData, MachineData>,
   tasks: readonly EngineTask[],
 ): ClusterState<UnitData, MachineData> {
+  const state = readState(given)
+  checkTaskList(tasks)
   const placed = state.units.flatMap(({ name, machine }) => (machine === undefined ? [] : [[name, machine] as const]))
   const orphans = (state.orphanTargets ?? []).map(({ unit, machine }) => [unit, machine] as const)
   const targets = new Map<string, string>([...orphans, ...placed])

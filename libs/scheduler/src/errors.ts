@@ -14,7 +14,7 @@ export type SchedulerErrorCode =
   | 'scheduler/invalid-amount'
   /** A filter or score of the caller threw, or returned a value of the wrong type. */
   | 'scheduler/rule-failed'
-  /** The unit file cannot be parsed by fleet's rules. */
+  /** The unit file cannot be parsed, or has a value in `[X-Fleet]` that fleetd refuses. */
   | 'scheduler/unreadable-unit'
 
 /** Thrown for invalid input. Planning itself fails only if a rule of the caller does. */

@@ -1,5 +1,5 @@
 /** The input and output types of the planners. They are plain values, which the caller builds from the registry. */
-import type { FleetRequirements } from '@cluster/unit-file'
+import type { FleetRequirements } from '@cluster/unit-file/internal'
 
 /** All valid target states. */
 export const targetStates = ['inactive', 'loaded', 'launched'] as const
@@ -22,13 +22,31 @@ export type WithData<Data> = { readonly data?: Data } & ([Data] extends [NonNull
   : unknown)
 
 /** A machine that is alive. Unknown keys are refused. */
-export type Machine<Data = unknown> = WithData<Data> & {
+export type Machine<Data = unknown> = WithData<Data> &
+  MachineFields & {
+    /** Labels, by which units select machines: `{ rack: 'a' }`. */
+    readonly metadata: Readonly<Record<string, string>>
+    /** What its units, global ones included, may need in all. It has none of a resource that is not listed. */
+    readonly capacity?: Amounts | undefined
+  }
+
+/**
+ * A record in which a key may be `undefined`, and then counts as absent. TypeScript infers that for an array of object
+ * literals with different keys.
+ */
+export type SparseRecord<Value> = Readonly<Record<string, Value | undefined>>
+
+/** A `Machine` as the caller gives it: `metadata` may be left out. `capacity` has the units of `Amounts`. */
+export type MachineInput<Data = unknown> = WithData<Data> &
+  MachineFields & {
+    readonly metadata?: SparseRecord<string> | undefined
+    readonly capacity?: SparseRecord<number> | undefined
+  }
+
+type MachineFields = {
   readonly id: string
-  readonly metadata: Readonly<Record<string, string>>
   /** The part of `metadata` that was set through the API, and that the machine itself cannot claim. */
   readonly apiMetadata?: Readonly<Record<string, string>> | undefined
-  /** What its units, global ones included, may need in all. It has none of a resource that is not listed. */
-  readonly capacity?: Amounts | undefined
   /** A cordoned machine keeps its units and gets no further scheduled ones. */
   readonly isCordoned?: boolean | undefined
   /**
@@ -127,9 +145,19 @@ export type Unit<Data = unknown> = WithData<Data> & {
 }
 
 /** A cluster at one moment. The order of its lists matters only for units with `keepsOrder`. */
-export type ClusterState<UnitData = unknown, MachineData = unknown> = {
+export type ClusterState<UnitData = unknown, MachineData = unknown> = ClusterFields<UnitData> & {
   /** The machines that are alive. */
   readonly machines: readonly Machine<MachineData>[]
+}
+
+/** A `ClusterState` as the caller gives it. */
+export type ClusterInput<UnitData = unknown, MachineData = unknown> = ClusterFields<UnitData> & {
+  /** The machines that are alive. */
+  readonly machines: readonly MachineInput<MachineData>[]
+}
+
+type ClusterFields<UnitData> = {
+  /** The results of `unitFromData` and `unitFromText`. */
   readonly units: readonly Unit<UnitData>[]
   /** The resources that only rank machines, and need not fit. fleetd's states have `['cpu']`. Default: none. */
   readonly rankOnly?: readonly string[] | undefined
@@ -168,6 +196,11 @@ export type CurrentAgentUnit = {
 export type MachineTask =
   | { readonly kind: 'load' | 'unload' | 'start' | 'restart' | 'stop'; readonly unit: string; readonly reason: string }
   | { readonly kind: 'reload'; readonly reason: string }
+
+/** A `ClusterChange` as the caller gives it. */
+export type ChangeInput<UnitData = unknown, MachineData = unknown> =
+  | Exclude<ClusterChange<UnitData, MachineData>, { readonly kind: 'put-machine' }>
+  | { readonly kind: 'put-machine'; readonly machine: MachineInput<MachineData> }
 
 /** One change to the units or machines of a cluster. */
 export type ClusterChange<UnitData = unknown, MachineData = unknown> =

@@ -1,11 +1,12 @@
 /** Reads what a unit's text says about its placement, beyond the requirements of fleet 1.0. */
-import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
 import {
   findDataKeys,
   findFixedContainerNames,
   findLocalData,
   findPublishedPorts,
   fleetSettingKeys,
+  readFleetSettings,
+  type UnitOption,
 } from '@cluster/unit-file/internal'
 import type { PlacementSettings } from './model.ts'
 

@@ -1,6 +1,8 @@
 /** The engine's decision: which units to schedule and unschedule. Rules: docs/rules/fleet.md §5.4. */
+
 import { createClusterModel } from './indexes/cluster-model.ts'
-import type { ClusterState } from './model.ts'
+import { readState } from './input.ts'
+import type { ClusterInput } from './model.ts'
 import { checkOptions } from './options.ts'
 import type { Policy } from './policy.ts'
 import { allRules } from './rules/all-rules.ts'
@@ -29,10 +31,10 @@ export type ClusterPlan = {
  * @throws SchedulerError for an invalid state or option, and if a rule of the caller fails
  */
 export function planCluster<UnitData = unknown, MachineData = unknown>(
-  state: ClusterState<UnitData, MachineData>,
+  state: ClusterInput<UnitData, MachineData>,
   options?: Policy | PlannerOptions<UnitData, MachineData>,
 ): ClusterPlan {
-  const model = createClusterModel(state, allRules(checkOptions(options)))
+  const model = createClusterModel(readState(state), allRules(checkOptions(options)))
   const tasks = planTasks(model)
   model.options.throwIfRuleFailed()
   model.stored.updateUnplaced()

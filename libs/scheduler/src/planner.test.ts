@@ -1,5 +1,4 @@
-import { readOptionsOrEmpty } from '@cluster/unit-file'
-import { readRequirements } from '@cluster/unit-file/internal'
+import { readOptionsOrEmpty, readRequirements } from '@cluster/unit-file/internal'
 import { expect, it } from 'vitest'
 import type { Unit } from './model.ts'
 import { readPlacementSettings } from './placement-settings.ts'

@@ -5,11 +5,11 @@
 
 import { compareUtf8 } from '@cluster/prelude'
 import { beginDryRun, type DryRun, type ReplanResult, unitWithPlannedMachine } from './dry-run.ts'
-import { SchedulerError } from './errors.ts'
 import { type ClusterModel, createClusterModel } from './indexes/cluster-model.ts'
 import { buildUnitEntriesYielding, largeClusterUnits } from './indexes/prepare-units.ts'
-import type { Amounts, ClusterChange, ClusterState, Machine, Unit } from './model.ts'
-import { checkMachine, checkOptions, checkUnitData } from './options.ts'
+import { readChanges, readState } from './input.ts'
+import type { Amounts, ChangeInput, ClusterChange, ClusterInput, ClusterState, Machine, Unit } from './model.ts'
+import { checkOptions } from './options.ts'
 import type { Policy } from './policy.ts'
 import { allRules } from './rules/all-rules.ts'
 import { planTasks, planTasksYielding, pruneReviewQueue } from './rules/decide.ts'
@@ -32,16 +32,16 @@ export type Planner<UnitData = unknown, MachineData = unknown> = {
    * Takes O(log n) per unit that moves, is on a changed machine, or waited for the change. Adding a glob also costs a
    * step per unit that it matches, and adding a global unit a step per machine.
    */
-  apply(change: ClusterChange<UnitData, MachineData>): ReplanResult
+  apply(change: ChangeInput<UnitData, MachineData>): ReplanResult
   /** Like `apply` for several changes, with one plan after the last of them. */
-  applyAll(changes: Iterable<ClusterChange<UnitData, MachineData>>): ReplanResult
+  applyAll(changes: Iterable<ChangeInput<UnitData, MachineData>>): ReplanResult
   /** Dry run: returns what `applyAll` would, with the moves and loads, and leaves the planner unchanged. */
-  attempt(changes: readonly ClusterChange<UnitData, MachineData>[]): DryRun
+  attempt(changes: readonly ChangeInput<UnitData, MachineData>[]): DryRun
   /**
    * Like `attempt`, but returns the result of `read`, during which the planner answers as if the changes were made.
    * This avoids a copy of the planner. `read` must not apply or attempt changes.
    */
-  inspect<Result>(changes: readonly ClusterChange<UnitData, MachineData>[], read: (outcome: DryRun) => Result): Result
+  inspect<Result>(changes: readonly ChangeInput<UnitData, MachineData>[], read: (outcome: DryRun) => Result): Result
   /** Plans another round without any change, for policies that plan one round at a time. */
   readonly round: () => ReplanResult
   /** The unit, with its machine after all planned tasks. */
@@ -79,13 +79,22 @@ export type Planner<UnitData = unknown, MachineData = unknown> = {
  * @throws SchedulerError for an invalid state or option, and if a rule of the caller fails
  */
 export function createPlanner<UnitData = unknown, MachineData = unknown>(
-  state: ClusterState<UnitData, MachineData>,
+  state: ClusterInput<UnitData, MachineData>,
   options?: Policy | PlannerOptions<UnitData, MachineData>,
 ): Planner<UnitData, MachineData> {
-  const model = createClusterModel(state, allRules(checkOptions(options)))
+  const model = createClusterModel(readState(state), allRules(checkOptions(options)))
   // The planner returns only units and machines that it was given.
   return plannerOn(model, planTasks(model)) as Planner<UnitData, MachineData>
 }
+
+/** Whether an argument that may be a state or a planner is a planner. */
+export const isPlanner = <UnitData, MachineData>(
+  cluster: ClusterInput<UnitData, MachineData> | Planner<UnitData, MachineData>,
+): cluster is Planner<UnitData, MachineData> => typeof cluster === 'object' && cluster !== null && 'apply' in cluster
+
+/** The planner itself, or a new one for a state. */
+export const plannerOf = (cluster: ClusterInput | Planner): Planner =>
+  isPlanner(cluster) ? cluster : createPlanner(cluster)
 
 /**
  * Like `createPlanner`, but yields so that the caller can keep its event loop responsive. With 10,000 units, placed
@@ -122,9 +131,10 @@ function plannerOn(model: ClusterModel, firstTasks: readonly EngineTask[]): Plan
     return { tasks, newlyUnplaced: newly, noLongerUnplaced: noLonger }
   }
   const planOnly = (): ReplanResult => resultOf(planTasks(model))
-  const prepare = (changes: readonly ClusterChange[]): void => {
-    for (const change of changes) checkChange(change)
+  const prepare = (given: Iterable<ChangeInput>): readonly ClusterChange[] => {
+    const changes = readChanges(given)
     pruneOnce()
+    return changes
   }
   const begin = (changes: readonly ClusterChange[]) => {
     const run = beginDryRun(model, changes, planOnly)
@@ -135,9 +145,8 @@ function plannerOn(model: ClusterModel, firstTasks: readonly EngineTask[]): Plan
       throw error
     }
   }
-  const planAfter = (given: Iterable<ClusterChange>): ReplanResult => {
-    const changes = [...given]
-    prepare(changes)
+  const planAfter = (given: Iterable<ChangeInput>): ReplanResult => {
+    const changes = prepare(given)
     isReviewQueuePruned = false
     // Only a rule of the caller can fail, so only then must the changes be reversible.
     if (options.filters.length + options.scores.length > 0) {
@@ -148,8 +157,7 @@ function plannerOn(model: ClusterModel, firstTasks: readonly EngineTask[]): Plan
     return planOnly()
   }
   const inspect: Planner['inspect'] = (changes, read) => {
-    prepare(changes)
-    const { outcome, rollBack } = begin(changes)
+    const { outcome, rollBack } = begin(prepare(changes))
     try {
       return read(outcome)
     } finally {
@@ -194,17 +202,5 @@ function plannerOn(model: ClusterModel, firstTasks: readonly EngineTask[]): Plan
       ),
       unconfirmedMachines: [...stored.unconfirmed].sort(compareUtf8),
     }),
-  }
-}
-
-/** @throws SchedulerError scheduler/invalid-amount, scheduler/invalid-option */
-function checkChange(change: ClusterChange): void {
-  const { kind } = change
-  if (kind === 'put-unit') checkUnitData(change.unit)
-  else if (kind === 'put-machine') checkMachine(change.machine)
-  else if (kind !== 'remove-unit' && kind !== 'remove-machine') {
-    throw new SchedulerError('scheduler/invalid-option', `“${kind}” is no kind of change`, {
-      hint: 'use put-unit, remove-unit, put-machine or remove-machine',
-    })
   }
 }

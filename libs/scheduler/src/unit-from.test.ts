@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { planCluster } from './plan-cluster.ts'
-import { unitFromData, unitFromText } from './unit-from.ts'
+import { unitFromData, unitFromStoredText, unitFromText } from './unit-from.ts'
 
 const machines = [
   { id: 'm1', metadata: { disk: 'ssd' } },
@@ -33,7 +33,7 @@ describe('unitFromData', () => {
       conflicts: ['b@*.service'],
       replaces: ['c.service'],
     })
-    const { metadata, ...rest } = unitFromText('web.service', text).requirements
+    const { metadata, ...rest } = unitFromStoredText('web.service', text).requirements
     expect(data.requirements).toMatchObject(rest)
     expect([...data.requirements.metadata].map(([key, values]) => [key, [...values].sort()])).toEqual(
       [...metadata].map(([key, values]) => [key, [...values].sort()]),
@@ -58,3 +58,14 @@ describe('unitFromData', () => {
     expect(() => unitFromData('')).toThrow('a unit has no name')
   })
 })
+
+it.each(['MaxPer=rack:1', 'Memory=lots', 'MachineMetadata=ssd'])(
+  'a text with %s is refused, and not placed without that rule',
+  (line) => {
+    const text = `[X-Fleet]\n${line}\n`
+    expect(() => unitFromText('db@1.service', text)).toThrow(
+      expect.objectContaining({ code: 'scheduler/unreadable-unit' }),
+    )
+    expect(unitFromStoredText('db@1.service', text).name).toBe('db@1.service')
+  },
+)

@@ -1,8 +1,17 @@
 /** Builds the scheduler's `Unit` values, from the text of a unit file or from requirements given as data. */
-import { readUnit, type UnitParserDialect } from '@cluster/unit-file'
-import { checkUnitName, parseFleetName } from '@cluster/unit-file/internal'
+
+import { argumentRules } from '@cluster/prelude'
+import {
+  checkRequirements,
+  checkUnitName,
+  parseFleetName,
+  readOptionsOrEmpty,
+  readUnit,
+  type UnitParserDialect,
+} from '@cluster/unit-file/internal'
 import { SchedulerError } from './errors.ts'
-import { type Amounts, isTargetState, type TargetState, targetStates, type Unit } from './model.ts'
+import { check, withoutUndefined } from './input.ts'
+import { isTargetState, type SparseRecord, type TargetState, targetStates, type Unit } from './model.ts'
 import { checkUnitData, isRecord, refuseUnknownKeys } from './options.ts'
 import { readPlacementSettings } from './placement-settings.ts'
 import { groupNameOf } from './rules/spread.ts'
@@ -20,15 +29,25 @@ export type UnitFromTextOptions = UnitRegistryFields & { readonly rules?: UnitPa
 
 /**
  * Parses a unit file into a unit, with the requirements and hash that fleetd would compute.
- * @throws SchedulerError scheduler/invalid-unit-name, scheduler/unreadable-unit; `checkUnit` of @cluster/unit-file
- *   gives more detail without throwing
+ * @param name with its type: `web@1.service`
+ * @throws SchedulerError `scheduler/invalid-unit-name`; `scheduler/unreadable-unit` for a line that cannot be parsed, and
+ *   for a value of `[X-Fleet]` that fleetd refuses, because the unit would be placed without that rule
  */
-export function unitFromText(
-  name: string,
-  text: string | Uint8Array,
-  { rules, ...options }: UnitFromTextOptions = {},
-): Unit {
-  refuseUnknownKeys(options, ['rules', ...registryKeys], `the options of ${name}`)
+export function unitFromText(name: string, text: string | Uint8Array, options: UnitFromTextOptions = {}): Unit {
+  const unit = unitFromStoredText(name, text, options)
+  const findings = options.rules === 'fleet' ? [] : checkRequirements(name, readOptionsOrEmpty(text))
+  const wrong = findings.find(({ severity }) => severity === 'error')
+  if (wrong === undefined) return unit
+  throw new SchedulerError('scheduler/unreadable-unit', `${name}: ${wrong.message}`, { hint: wrong.remedy })
+}
+
+/** Like `unitFromText`, for a unit that the cluster has already: an invalid value is ignored, as the engine ignores it. */
+export function unitFromStoredText(name: string, text: string | Uint8Array, given: UnitFromTextOptions = {}): Unit {
+  const { string, bytes, either } = argumentRules
+  check.argument('name', name, string)
+  check.argument('text', text, either(string, bytes))
+  refuseUnknownKeys(given, ['rules', ...registryKeys], `the options of ${name}`)
+  const { rules, ...options } = given
   const read = readUnit(name, text, rules)
   if (!read.ok) {
     throw new SchedulerError('scheduler/unreadable-unit', `${name}:${read.error.line}: ${read.error.message}`, {
@@ -56,15 +75,15 @@ export type UnitRequirementsSpec<Data = unknown> = {
   /** Units that must be on the same machine. */
   readonly machineOf?: readonly string[] | undefined
   /** Metadata that the machine must have; several values for a key: any of them. */
-  readonly metadata?: Readonly<Record<string, string | readonly string[]>> | undefined
+  readonly metadata?: SparseRecord<string | readonly string[]> | undefined
   /** Globs of units that must not be on the same machine. */
   readonly conflicts?: readonly string[] | undefined
   /** Globs of units that this one evicts from its machine, as in `Replaces=`. */
   readonly replaces?: readonly string[] | undefined
   /** Whether it runs on every machine that has the metadata. */
   readonly global?: boolean | undefined
-  /** What it takes of a machine's `capacity`: `{ gpu: 1 }`. */
-  readonly needs?: Amounts | undefined
+  /** What it takes of a machine's `capacity`: `{ gpu: 1 }`; `memory` is in bytes, `cpu` in hundredths of a core. */
+  readonly needs?: SparseRecord<number> | undefined
   /** Ports that no other unit on its machine may have: `80`, or `'53/udp'`. */
   readonly ports?: readonly (number | string)[] | undefined
   /** Keeps the instances of its group apart, as far as possible: by `machine`, or by this key of the metadata. */
@@ -73,7 +92,7 @@ export type UnitRequirementsSpec<Data = unknown> = {
    * At most so many instances of its group for each value of a metadata key, or on each `machine`: `{ rack: 1 }`. A
    * machine without the key gets none.
    */
-  readonly maxPer?: Readonly<Record<string, number>> | undefined
+  readonly maxPer?: SparseRecord<number> | undefined
   /** Of the waiting units, those with the highest priority are placed first; equal ones in the order given. Default 0. */
   readonly priority?: number | undefined
   /** Default: all units with the same name up to `@`, and the same suffix. */
@@ -115,7 +134,9 @@ export function unitFromData<Data = unknown>(
     global = false,
     ...rest
   } = spec
-  const { ports = none, spread, maxPer: limits = {}, ...own } = rest
+  const { ports = none, spread, maxPer: givenLimits = {}, needs, ...others } = rest
+  const limits = withoutUndefined(givenLimits)
+  const own = needs === undefined ? others : { needs: withoutUndefined(needs), ...others }
   const refuse = (key: string, expected: string, example: string): never => {
     throw new SchedulerError('scheduler/invalid-option', `${key} of ${name} is not ${expected}`, {
       hint: `write ${key}: ${example}`,
@@ -123,10 +144,13 @@ export function unitFromData<Data = unknown>(
   }
   for (const [key, list] of Object.entries({ machineOf, conflicts, replaces, ports })) {
     if (!Array.isArray(list)) refuse(key, 'an array', '[…]')
+    if (key !== 'ports' && list.some((name) => typeof name !== 'string'))
+      refuse(key, 'an array of names', "['db.service']")
   }
   if (spread !== undefined && (typeof spread !== 'string' || spread === '')) refuse('spread', 'a key', "'machine'")
-  const allowed = Object.entries(metadata).map(([key, values]) => [key, [values].flat()] as const)
-  if (metadata instanceof Map || allowed.some(([, values]) => values.some((value) => typeof value !== 'string'))) {
+  if (!isRecord(metadata)) refuse('metadata', 'an object of strings', "{ disk: 'ssd' }")
+  const allowed = Object.entries(withoutUndefined(metadata)).map(([key, values]) => [key, [values].flat()] as const)
+  if (allowed.some(([, values]) => values.some((value) => typeof value !== 'string'))) {
     refuse('metadata', 'an object of strings', "{ disk: 'ssd' }; amounts go in needs")
   }
   const isLimit = (limit: number): boolean => Number.isSafeInteger(limit) && limit > 0
@@ -182,6 +206,7 @@ function portOf(unit: string, port: number | string): string {
 
 function unitOf(name: string, content: Omit<Unit, 'name'>, fields: UnitRegistryFields): Unit {
   const { targetState = parseFleetName(name)?.isTemplate === true ? 'inactive' : 'launched', machine } = fields
+  if (machine !== undefined) check.argument(`the machine of ${name}`, machine, argumentRules.string)
   if (isTargetState(targetState)) return { name, targetState, ...content, machine }
   throw new SchedulerError('scheduler/invalid-option', `the targetState of ${name} is “${targetState}”`, {
     hint: `use one of ${targetStates.join(', ')}`,

@@ -9,8 +9,8 @@ import {
   planCluster,
   type Unit,
   unitFromData,
-  unitFromText,
 } from '@cluster/scheduler'
+import { unitFromStoredText } from '@cluster/scheduler/internal'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -125,12 +125,12 @@ const injections: Readonly<Record<BuiltInRule, Injection>> = {
     found: { unit: 'bare.service', machine: 'drained' },
   }),
   label: (state) => ({
-    state: put(state, unitFromText('bare.service', '[X-Fleet]\nMachineLabel=role=db\n', { machine: 'spare' })),
+    state: put(state, unitFromStoredText('bare.service', '[X-Fleet]\nMachineLabel=role=db\n', { machine: 'spare' })),
     tasks: [],
     found: { unit: 'bare.service', machine: 'spare', other: 'role=db' },
   }),
   'secret-only': (state) => ({
-    state: put(state, unitFromText('bare.service', '[X-Fleet]\nSecretOnly=role=db\n', { machine: 'spare' })),
+    state: put(state, unitFromStoredText('bare.service', '[X-Fleet]\nSecretOnly=role=db\n', { machine: 'spare' })),
     tasks: [],
     found: { unit: 'bare.service', machine: 'spare', other: 'role=db' },
   }),

@@ -1,11 +1,5 @@
-import {
-  applyTasks,
-  type ClusterState,
-  computeTargetUnits,
-  describeTaskReason,
-  fleetPolicy,
-  planCluster,
-} from '@cluster/scheduler'
+import { applyTasks, type ClusterState, describeTaskReason, fleetPolicy, planCluster } from '@cluster/scheduler'
+import { computeTargetUnits } from '@cluster/scheduler/internal'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'

@@ -9,12 +9,10 @@ import {
   explain,
   explainUnplaced,
   type Filter,
-  findOvercommitted,
   findRemedies,
   fleetPolicy,
   fleetRankOnly,
   type Machine,
-  machineLossChanges,
   type Planner,
   planCluster,
   remedyText,
@@ -23,6 +21,7 @@ import {
   unitFromText,
   whatIf,
 } from '@cluster/scheduler'
+import { findOvercommitted, machineLossChanges } from '@cluster/scheduler/internal'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { describe, expect, expectTypeOf, it } from 'vitest'
@@ -380,6 +379,6 @@ describe('rules of the caller', () => {
 
   it('and a change of an unknown kind is refused', () => {
     const change = { kind: 'add-machine', machine: host('m3', 'red') }
-    expect(() => whatIf({ machines, units: [] }, [change as never])).toThrow('“add-machine” is no kind of change')
+    expect(() => whatIf({ machines, units: [] }, [change as never])).toThrow('change.kind')
   })
 })

@@ -1,19 +1,21 @@
 import {
-  type AgentUnitState,
   applyTasks,
-  type CurrentAgentUnit,
   checkPlacement,
   checkPlan,
-  computeTargetUnits,
   createPlanner,
   defaultPolicy,
   explain,
   fleetPolicy,
-  type MachineTask,
   type Policy,
   planCluster,
-  planMachine,
 } from '@cluster/scheduler'
+import {
+  type AgentUnitState,
+  type CurrentAgentUnit,
+  computeTargetUnits,
+  type MachineTask,
+  planMachine,
+} from '@cluster/scheduler/internal'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'

@@ -3,7 +3,6 @@ import {
   checkPlacement,
   createPlanner,
   explain,
-  findOvercommitted,
   findRemedies,
   type Machine,
   planCluster,
@@ -16,6 +15,7 @@ import {
   whatIf,
   withConstraints,
 } from '@cluster/scheduler'
+import { findOvercommitted } from '@cluster/scheduler/internal'
 import { describe, expect, it } from 'vitest'
 import { createRequirementsInterner } from '../src/indexes/shape.ts'
 

@@ -4,12 +4,12 @@ import type {
   ClusterState,
   Filter,
   Machine,
-  Placement,
   PlannerOptions,
   Policy,
   Score,
   Unit,
 } from '@cluster/scheduler'
+import type { Placement } from '@cluster/scheduler/internal'
 import fc from 'fast-check'
 
 const machineIds = ['a1000000000000000000000000000001', 'b2000000000000000000000000000002', 'c3', 'd4'] as const

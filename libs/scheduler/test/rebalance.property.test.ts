@@ -5,8 +5,8 @@ import {
   type RebalancePlan,
   type Unit,
   unitFromData,
-  unitFromText,
 } from '@cluster/scheduler'
+import { unitFromStoredText } from '@cluster/scheduler/internal'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -133,7 +133,7 @@ describe('planRebalance', () => {
     ['StateDirectory=db\n[X-Fleet]\nSticky=no', 1],
   ])('moves of two units with %j: %i', (lines, count) => {
     const text = `[Service]\nExecStart=/bin/true\n${lines}\n`
-    const units = ['p.service', 'q.service'].map((name) => unitFromText(name, text, { machine: 'a' }))
+    const units = ['p.service', 'q.service'].map((name) => unitFromStoredText(name, text, { machine: 'a' }))
     expect(movesOf(pair(...units))).toHaveLength(count)
   })
 

@@ -2,7 +2,8 @@
  * For each lint rule, a unit that violates it and the corrected unit. Most violations were recorded with
  * systemd-analyze verify (vectors, lint-examples.json).
  */
-import type { LintFile, LintId, LintTargetFacts } from '@cluster/unit-file'
+import type { LintFile, LintTargetFacts } from '@cluster/unit-file'
+import type { LintId } from '@cluster/unit-file/internal'
 
 /** Files that trigger the rule, and the same files corrected. */
 export type LintExample = {

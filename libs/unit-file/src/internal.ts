@@ -18,7 +18,12 @@ export {
   findDataPlaces,
   findSharedInstanceData,
 } from './fleet/data-places.ts'
-export { isFailureBeforeProgram, isMachineLacking } from './fleet/failure-kinds.ts'
+export {
+  isFailureBeforeProgram,
+  isMachineLacking,
+  type UnitFailureKind,
+  unitFailureKinds,
+} from './fleet/failure-kinds.ts'
 export {
   checkFleetUnitName,
   fleetUnitTypes,
@@ -28,6 +33,7 @@ export {
 } from './fleet/fleet-name.ts'
 export {
   checkFleetOptions,
+  type FleetRequirements,
   fleetKeys,
   rawXFleetValues,
   unrecognizedFleetKeyMessage,
@@ -46,28 +52,45 @@ export { installOptions, unitsListedInInstallKey } from './fleet/install-section
 export { listedUnits } from './fleet/listed-units.ts'
 export { canHoldData, findLocalData, type LocalData } from './fleet/local-data.ts'
 export { findPublishedPorts } from './fleet/published-ports.ts'
-export { readOptions } from './fleet/read-options.ts'
-export { checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'
+export { readOptions, readOptionsOrEmpty, type UnitParserDialect } from './fleet/read-options.ts'
+export {
+  checkUnitName,
+  checkUnitSize,
+  type ParsedFleetUnit,
+  readUnit,
+  renderUnitProblem,
+  type UnitFileText,
+} from './fleet/read-unit.ts'
 export {
   findNeededLogins,
+  isLoginSecret,
   loginAssignmentOf,
   loginDirectorySuffix,
+  loginSecretOf,
   qualifyImage,
+  registryOfImage,
   registryOfLogin,
 } from './fleet/registry-logins.ts'
 export { readRequirements } from './fleet/requirements.ts'
 export {
   automaticPortRange,
   classifyUnitChange,
+  type FleetSettings,
   fileSetsDirectory,
   filesPlaceholder,
   fleetSettingKeys,
+  type HealthCheck,
   hashProcessOptions,
   isInAutomaticPortRange,
+  type MaxUnavailable,
   mayBeSkipped,
   portVariable,
+  readFleetSettings,
+  type SecretReference,
   secretSetsDirectory,
   secretsPlaceholder,
+  type UnitPort,
+  type UnitTextChange,
 } from './fleet/settings.ts'
 export {
   imageLoadCommand,
@@ -78,8 +101,17 @@ export {
   shippedImageName,
 } from './fleet/shipped-images.ts'
 export { findStartAfterCycles } from './fleet/start-order.ts'
-export { hashRenderedUnit, shortHash } from './fleet/unit-hash.ts'
-export { type CatalogueEntry, quadletCatalogue } from './lint/catalogue.ts'
+export { triggeredUnitName } from './fleet/triggered-unit.ts'
+export { hashOptions, hashRenderedUnit, shortHash } from './fleet/unit-hash.ts'
+export {
+  type CatalogueEntry,
+  type LintId,
+  type LintSeverity,
+  lintCatalogue,
+  quadletCatalogue,
+} from './lint/catalogue.ts'
+export type { OmittedFindings } from './lint/collector.ts'
+export { fixUnits } from './lint/lint.ts'
 export { describeOmittedFindings } from './lint/omission-text.ts'
 export { isPlainSecret } from './lint/value-rules.ts'
 export {
@@ -89,9 +121,25 @@ export {
   goUnescapeName,
   goUnescapePath,
   pathEscapeProblem,
+  tryEscapePath,
+  tryUnescapeName,
+  tryUnescapePath,
 } from './names/escape.ts'
-export { createSpecifierExpander, escapeSpecifiers } from './names/specifiers.ts'
-export { isLoadableName, templateOf, unitNameParts, unitTypes } from './names/unit-name.ts'
+export {
+  createSpecifierExpander,
+  escapeSpecifiers,
+  placeholderSpecifierContext,
+  type SpecifierContext,
+} from './names/specifiers.ts'
+export {
+  isLoadableName,
+  mangleUnitName,
+  templateOf,
+  tryInstantiate,
+  type UnitName,
+  unitNameParts,
+  unitTypes,
+} from './names/unit-name.ts'
 export {
   buildClusterUnits,
   kubeVolumeLines,
@@ -117,7 +165,7 @@ export {
 } from './quadlet/folder-unit.ts'
 export { impliedSettingLines, needsApply } from './quadlet/implied-settings.ts'
 export { findLoadOnlyUnits } from './quadlet/load-only.ts'
-export { isError } from './quadlet/problem.ts'
+export { isError, type QuadletErrorKind, type QuadletWarningKind } from './quadlet/problem.ts'
 export { isHostVariable } from './quadlet/secrets.ts'
 export { holdsPrivateKey, shippedOwner } from './quadlet/shipping-rules.ts'
 export { checkGeneratedUnits, createSourceLineFinder, type SourceLineFinder } from './quadlet/source-lines.ts'
@@ -133,14 +181,16 @@ export {
   isUnitSourcePath,
   selectUnitSources,
 } from './quadlet/unit-sources.ts'
-export { byteLength, decodeBytes } from './syntax/byte-text.ts'
+export { byteLength, decodeBytes, encodeText } from './syntax/byte-text.ts'
 export { type KnownOption, knownOption, knownOptions } from './syntax/known-options.ts'
+export { renderOptions, type UnitOption } from './syntax/unit-option.ts'
 export { quoteWord, relaxedEscapeWordSyntax, splitWords, wordsUntilError } from './syntax/words.ts'
 export { findDropIns } from './systemd/drop-ins.ts'
+export type { UnitCondition, UnitEnvironmentFile } from './systemd/evaluate-unit.ts'
 export { indexUnitFiles } from './systemd/find-unit.ts'
 export { readSections, type SystemdAssignment } from './systemd/read-systemd.ts'
 export { selectDropIns } from './systemd/select-drop-ins.ts'
-export { systemSearchPath } from './systemd/unit-search-path.ts'
+export { systemSearchPath, type UnitSearchPath } from './systemd/unit-search-path.ts'
 export { type CalendarField, type CalendarSpec, parseCalendar } from './values/calendar.ts'
 export { checkLiteral, escapeExpansions } from './values/command-line.ts'
 export {
@@ -154,7 +204,6 @@ export {
 export {
   type Environment,
   escapeVariables,
-  expandCommandArguments,
   mergeEnvironments,
   parseEnvAssignments,
   parseEnvironmentFile,

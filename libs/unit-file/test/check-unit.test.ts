@@ -3,7 +3,8 @@
 import { lintExamples } from '@cluster/testing/support/lint-examples'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { checkUnit, type LintFile, lintCatalogue, lintUnits, renderOptions } from '../src/index.ts'
+import { checkUnit, type LintFile, lintUnits } from '../src/index.ts'
+import { lintCatalogue, renderOptions } from '../src/internal.ts'
 import { realUnits } from './real-units.ts'
 
 const nameOf = ({ path }: LintFile): string => path.slice(path.lastIndexOf('/') + 1)

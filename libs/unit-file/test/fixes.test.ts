@@ -4,8 +4,8 @@ import { lintExamples } from '@cluster/testing/support/lint-examples'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { evaluateUnit, fixUnits, type LintFile, lintCatalogue, lintUnits, parseUnitName } from '../src/index.ts'
-import { knownOption } from '../src/internal.ts'
+import { evaluateUnit, type LintFile, lintUnits, parseUnitName } from '../src/index.ts'
+import { fixUnits, knownOption, lintCatalogue } from '../src/internal.ts'
 import { realUnits } from './real-units.ts'
 
 const fixedTexts = ({ files }: ReturnType<typeof fixUnits>): readonly unknown[] => files.map(({ text }) => String(text))

@@ -1,6 +1,7 @@
 /** Tests of the lint rules for units in a cluster. */
 import { describe, expect, it } from 'vitest'
-import { fixUnits, type LintFile, type LintTargetFacts, lintUnits } from '../src/index.ts'
+import { type LintFile, type LintTargetFacts, lintUnits } from '../src/index.ts'
+import { fixUnits } from '../src/internal.ts'
 
 const unit = (path: string, ...lines: readonly string[]): LintFile => ({ path, text: `${lines.join('\n')}\n` })
 const service = (path: string, unitLines: readonly string[] = [], fleetLines: readonly string[] = []): LintFile =>

@@ -3,7 +3,8 @@ import { lintExamples } from '@cluster/testing/support/lint-examples'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { fixUnits, lintCatalogue, lintUnit, lintUnits, parseUnitFile, renderUnitFile } from '../src/index.ts'
+import { lintUnit, lintUnits, parseUnitFile, renderUnitFile } from '../src/index.ts'
+import { fixUnits, lintCatalogue } from '../src/internal.ts'
 
 const idsOf = (files: Parameters<typeof lintUnits>[0], context: Parameters<typeof lintUnits>[1]): readonly string[] =>
   lintUnits(files, context).map(({ id }) => id)

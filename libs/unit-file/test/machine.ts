@@ -1,4 +1,4 @@
-import { placeholderSpecifierContext, type SpecifierContext } from '../src/index.ts'
+import { placeholderSpecifierContext, type SpecifierContext } from '../src/internal.ts'
 
 const { fragmentPath: _, ...directories } = placeholderSpecifierContext
 

@@ -1,7 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { encodeText } from '../src/index.ts'
-import { readOptions } from '../src/internal.ts'
+import { encodeText, readOptions } from '../src/internal.ts'
 import { latin1, readLikeGo } from './go-systemd-model.ts'
 
 const pieces = fc.oneof(

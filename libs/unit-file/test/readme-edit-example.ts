@@ -1,6 +1,8 @@
-import { addValue, escapeLiteralValue, parseUnitFile, removeValue, renderUnitFile } from '@cluster/unit-file'
+import { addValue, getValue, parseUnitFile, removeValue, renderUnitFile, setValue } from '@cluster/unit-file'
 
-const unit = parseUnitFile('[Service]\n# Keep this comment\nExecStart=/usr/bin/web\nNice=5\n')
-const motto = escapeLiteralValue('Service', 'Environment', 'MOTTO=100% up')
-const added = addValue(unit, 'Service', 'Environment', motto)
-console.log(renderUnitFile(removeValue(added, 'Service', 'Nice')))
+let file = parseUnitFile('[Service]\n# Keep this comment\nExecStart=/usr/bin/web\nRestart=no\nNice=5\n')
+console.log(getValue(file, 'Service', 'Restart'))
+file = setValue(file, 'Service', 'Restart', 'always')
+file = addValue(file, 'Service', 'Environment', 'PORT=80')
+file = removeValue(file, 'Service', 'Nice')
+console.log(renderUnitFile(file))

@@ -1,11 +1,11 @@
-import { readFileSync, writeFileSync } from 'node:fs'
-import { fixUnit, lintUnit, parseUnitFile, renderUnitFile, setValue } from '@cluster/unit-file'
+import { escapeLiteralValue, lintUnit, renderCommandLine } from '@cluster/unit-file'
 
-const path = process.argv[2] ?? 'web.service'
-const file = { path, text: readFileSync(path, 'utf8') }
-for (const { range, message, remedy } of lintUnit(file)) {
-  console.log(`line ${range.start.line}: ${message}\n  ${remedy}`)
+const text = `[Service]
+ExecStart=${renderCommandLine(['/usr/bin/greet', '--to', 'Ada & co', 'pa$$word', '100%'])}
+Environment=${escapeLiteralValue('Service', 'Environment', 'MOTTO=100% "up"')}
+Restart=on-fail
+`
+console.log(text)
+for (const { severity, range, remedy } of lintUnit({ path: 'greet.service', text })) {
+  console.log(`${severity} in line ${range.start.line}: ${remedy}`)
 }
-const { text } = fixUnit(file)
-const unit = setValue(parseUnitFile(text), 'Service', 'RestartSec', '5s')
-writeFileSync(path, renderUnitFile(unit))

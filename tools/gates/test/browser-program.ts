@@ -9,8 +9,8 @@ import { byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
 import { firstSnapshot, Raft } from '@cluster/raft'
 import { explain, planCluster, unitFromText } from '@cluster/scheduler'
 import { createManualClock, createModelKv, createTestCluster } from '@cluster/testing/internal'
-import { hashOptions, parseUnitFile, renderUnitFile } from '@cluster/unit-file'
-import { decodeBytes, readOptions } from '@cluster/unit-file/internal'
+import { parseUnitFile, renderUnitFile } from '@cluster/unit-file'
+import { decodeBytes, hashOptions, readOptions } from '@cluster/unit-file/internal'
 
 const web = '[Service]\nExecStart=/usr/bin/web\n[X-Fleet]\nConflicts=web@*.service\n'
 

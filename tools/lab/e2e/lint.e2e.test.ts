@@ -1,7 +1,8 @@
 /** `systemd-analyze verify` of a machine agrees with lint on those findings that it has, bad example and good one. */
 
 import { lintExamples } from '@cluster/testing/support/lint-examples'
-import { encodeText, type LintFile, lintCatalogue } from '@cluster/unit-file'
+import type { LintFile } from '@cluster/unit-file'
+import { encodeText, lintCatalogue } from '@cluster/unit-file/internal'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { freshCluster, theLab } from './scenario.ts'
 

@@ -1,6 +1,8 @@
 /** Converts the machines and units of fleet's recorded cases to our planners' types. */
-import type { AgentUnitState, CurrentAgentUnit, Machine, Unit } from '@cluster/scheduler'
-import { readUnit } from '@cluster/unit-file'
+
+import type { Machine, Unit } from '@cluster/scheduler'
+import type { AgentUnitState, CurrentAgentUnit } from '@cluster/scheduler/internal'
+import { readUnit } from '@cluster/unit-file/internal'
 import { isJsonObject, type RecordedCase, textIn } from './recorded-cases.ts'
 
 /**

@@ -1,6 +1,7 @@
 /** Helpers for the unit file vector sets: decoding of texts, the recording machine, and comparison of messages. */
 import { createHash } from 'node:crypto'
-import { type ExecCommand, encodeText, type SpecifierContext, type UnitMessage } from '@cluster/unit-file'
+import type { ExecCommand, UnitMessage } from '@cluster/unit-file'
+import { encodeText, type SpecifierContext } from '@cluster/unit-file/internal'
 import { differences } from './differences.ts'
 import { isJsonObject, objectsIn, type RecordedCase, textIn } from './recorded-cases.ts'
 import type { Difference } from './vector-set.ts'

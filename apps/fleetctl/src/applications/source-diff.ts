@@ -5,7 +5,7 @@ import type { ApplicationPlan } from '@cluster/fleet-api'
 import { type RevisionContent, readSourceChange } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters } from '@cluster/prelude'
 import { revisionInstances } from '@cluster/rollout'
-import { renderOptions } from '@cluster/unit-file'
+import { renderOptions } from '@cluster/unit-file/internal'
 import type { FleetContext } from '../context.ts'
 
 /** `linesMax` applies to each file. */

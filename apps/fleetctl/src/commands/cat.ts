@@ -2,7 +2,7 @@
 
 import { exitCodes, printJson } from '@cluster/cli'
 import { parseName, resolveName, suggestNames, unknownNameText } from '@cluster/fleet-ops/internal'
-import { renderOptions } from '@cluster/unit-file'
+import { renderOptions } from '@cluster/unit-file/internal'
 import { outputFlags, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines } from '../print/messages.ts'

@@ -18,15 +18,8 @@ import {
   unitFileBytesMax,
   writeLintFile,
 } from '@cluster/fleet-ops/internal/node'
-import {
-  type fixUnits,
-  type LintFile,
-  type LintFinding,
-  type LintSeverity,
-  type OmittedFindings,
-  sarifLog,
-} from '@cluster/unit-file'
-import { decodeBytes } from '@cluster/unit-file/internal'
+import { type LintFile, type LintFinding, sarifLog } from '@cluster/unit-file'
+import { decodeBytes, type fixUnits, type LintSeverity, type OmittedFindings } from '@cluster/unit-file/internal'
 import { readSource, sourceFlags } from '../applications/source-flags.ts'
 import type { CommandContext } from '../context.ts'
 import { lintFindingToJson, omittedFindingsToJson, renderLintReport, renderLintSummary } from '../print/lint-report.ts'

@@ -24,7 +24,7 @@ import {
   waitForReencryption,
 } from '@cluster/fleet-ops/internal'
 import { describeError } from '@cluster/prelude'
-import { isLoginSecret, loginSecretOf, registryOfImage } from '@cluster/unit-file'
+import { isLoginSecret, loginSecretOf, registryOfImage } from '@cluster/unit-file/internal'
 import {
   askAbout,
   askToChange,

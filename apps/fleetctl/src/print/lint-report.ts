@@ -2,8 +2,8 @@
 
 import type { TerminalColors } from '@cluster/cli'
 import { pluralize } from '@cluster/fleet-ops/internal'
-import { type LintFile, type LintFinding, type OmittedFindings, parseUnitFile } from '@cluster/unit-file'
-import { describeOmittedFindings } from '@cluster/unit-file/internal'
+import { type LintFile, type LintFinding, parseUnitFile } from '@cluster/unit-file'
+import { describeOmittedFindings, type OmittedFindings } from '@cluster/unit-file/internal'
 
 type LintReport = {
   readonly files: readonly LintFile[]

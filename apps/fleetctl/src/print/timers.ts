@@ -1,7 +1,7 @@
 /** The cells that `list-timers` and `status` show for a timer. */
 import type { FleetUnit } from '@cluster/fleet-api'
 import { listTimers, type TimerStatus } from '@cluster/fleet-ops/internal'
-import { triggeredUnitName } from '@cluster/unit-file'
+import { triggeredUnitName } from '@cluster/unit-file/internal'
 import type { FleetContext } from '../context.ts'
 import { formatLocalTime } from './local-time.ts'
 

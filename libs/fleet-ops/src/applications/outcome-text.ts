@@ -1,7 +1,7 @@
 /** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
 import { type ApplicationInstance, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api'
 import { downgradeCommand, secretsOfCause } from '@cluster/rollout'
-import { isLoginSecret } from '@cluster/unit-file'
+import { isLoginSecret } from '@cluster/unit-file/internal'
 import { warnOfAnonymousVolumes } from '../anonymous-volumes.ts'
 import { renderFailedTransfer } from '../data/outcome-text.ts'
 import { type ApplicationOutcome, instancesOf, isAbsent } from '../effects/rollout.ts'

@@ -1,8 +1,7 @@
 /** The units of an application that is not applied yet, as the input of a prediction. */
 import { err, ok, type Result } from '@cluster/prelude'
 import { type Revision, revisionInstances } from '@cluster/rollout'
-import { readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
-import { fleetSettingKeys } from '@cluster/unit-file/internal'
+import { fleetSettingKeys, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'
 
 /**

@@ -11,8 +11,7 @@ import {
   withConstraints,
 } from '@cluster/scheduler'
 import { isTargetState, readPlacementSettings, withTriggerAffinity } from '@cluster/scheduler/internal'
-import { hashOptions, type UnitOption } from '@cluster/unit-file'
-import { readRequirements } from '@cluster/unit-file/internal'
+import { hashOptions, readRequirements, type UnitOption } from '@cluster/unit-file/internal'
 import { isMachineUp, type MachineDetails, type MachinesById, machinesById } from './machine-label.ts'
 
 /** The units and machines of a cluster at one moment: the input of explanations and predictions. */

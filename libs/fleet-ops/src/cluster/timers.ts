@@ -1,7 +1,7 @@
 /** The timers of a cluster, with their last and next runs. */
 import type { FleetUnit, FleetUnitState, JobResult } from '@cluster/fleet-api'
 import { describeInterruption } from '@cluster/fleet-api'
-import { triggeredUnitName } from '@cluster/unit-file'
+import { triggeredUnitName } from '@cluster/unit-file/internal'
 import { isGlobalUnit } from './cluster-snapshot.ts'
 
 /** A timer on one machine. Times are milliseconds since 1970. */

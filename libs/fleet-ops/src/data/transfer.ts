@@ -1,7 +1,7 @@
 /** Follows a move with data, or a restore, until the units are ready. It only reads, so ending it changes nothing. */
 import { type FleetBackup, isHealthyStatus } from '@cluster/fleet-api'
 import { assert } from '@cluster/prelude'
-import { readFleetSettings } from '@cluster/unit-file'
+import { readFleetSettings } from '@cluster/unit-file/internal'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { readSnapshot } from '../cluster/read-snapshot.ts'
 import { stepWaitsOf } from '../cluster/step-progress.ts'

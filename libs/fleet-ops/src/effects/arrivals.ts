@@ -1,7 +1,7 @@
 /** Checks whether the units that a drain or a move has moved are ready on their new machines. */
 import { type FleetUnitState, isUnitReady } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude'
-import { readFleetSettings } from '@cluster/unit-file'
+import { readFleetSettings } from '@cluster/unit-file/internal'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { createStartOutcomeChecker, type StartOutcome, type StartOutcomeChecker } from '../wait/start-outcome.ts'
 

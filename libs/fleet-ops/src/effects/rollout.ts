@@ -1,7 +1,7 @@
 /** Decides how far the leader has come with a commit of an application. Pure. */
 import type { ApplicationInstance, ApplicationPlan, ApplicationStatus, FleetBackup } from '@cluster/fleet-api'
 import { groupOf } from '@cluster/rollout'
-import type { UnitFailureKind } from '@cluster/unit-file'
+import type { UnitFailureKind } from '@cluster/unit-file/internal'
 import type { BackupEvent } from '../data/backups.ts'
 import type { TransferEvent } from '../data/transfer.ts'
 import type { WaitProgressEvent } from '../wait/poll-units.ts'

@@ -1,7 +1,7 @@
 /** Says where units have their data, and what an operator can do when a unit and its data are apart. Pure. */
 import type { FleetBackup } from '@cluster/fleet-api'
 import { replacedMachineId } from '@cluster/scheduler/internal'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import { findLocalData } from '@cluster/unit-file/internal'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { isMachineUp, type MachinesById, machineArgument } from '../cluster/machine-label.ts'

@@ -15,7 +15,7 @@ import {
   remedyText,
 } from '@cluster/scheduler'
 import { indexCompanions } from '@cluster/scheduler/internal'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import { type FleetSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 import { stepWaitsOf } from '../cluster/step-progress.ts'
 import { findBackup, findWayWithData } from '../data/backups.ts'

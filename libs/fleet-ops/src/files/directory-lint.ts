@@ -3,12 +3,26 @@
  * generated units with the plain ones, and reports every finding at a line of the user's own file.
  */
 
-import { buildForSubmission } from './shipped-files.ts'
-import { type LocalDirectory, type UnitFileReader } from './read-unit-files.ts'
-import { readApplication } from './read-application.ts'
-import { type ClusterUnits, createSourceLineFinder, decodeBytes, directoryOf, fileNameOf, findIgnoredUnitFiles, isDropInPath, isError, isQuadletFile, needsApply, type SourceLineFinder, translateQuadletSet } from '@cluster/unit-file/internal'
-import { type LintFile, type LintFinding, type QuadletFile, readOptionsOrEmpty, translateQuadlet } from '@cluster/unit-file'
 import { findHiddenUnitDirectory, isResolvedByApply, readUnitSources, type SourceProblem } from '@cluster/rollout'
+import { type LintFile, type LintFinding, type QuadletFile, translateQuadlet } from '@cluster/unit-file'
+import {
+  type ClusterUnits,
+  createSourceLineFinder,
+  decodeBytes,
+  directoryOf,
+  fileNameOf,
+  findIgnoredUnitFiles,
+  isDropInPath,
+  isError,
+  isQuadletFile,
+  needsApply,
+  readOptionsOrEmpty,
+  type SourceLineFinder,
+  translateQuadletSet,
+} from '@cluster/unit-file/internal'
+import { readApplication } from './read-application.ts'
+import type { LocalDirectory, UnitFileReader } from './read-unit-files.ts'
+import { buildForSubmission } from './shipped-files.ts'
 
 /** The files to lint, and the means to read what lies beside them. */
 export type LintSources = {

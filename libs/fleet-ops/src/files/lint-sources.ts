@@ -1,12 +1,13 @@
 /** Lints and fixes unit files, Quadlet files and the directories of applications, as `start` and `apply` would read them. */
+
 import {
-  fixUnits,
   type LintFinding,
   type LintLimits,
   type LintReport,
   type LintTargetFacts,
   lintReport,
 } from '@cluster/unit-file'
+import { fixUnits } from '@cluster/unit-file/internal'
 import { type LintSources, readDirectoriesForLint } from './directory-lint.ts'
 
 /** Like `lintReport` of `@cluster/unit-file`. A finding in a unit that is made from a Quadlet file has the line of that file. */

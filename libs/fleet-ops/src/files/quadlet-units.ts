@@ -1,12 +1,23 @@
 /** Expands the Quadlet files among a command's arguments, and presents the results as ordinary unit files. */
 
-import { type FileReadResult, isTemplate, type LineLocator } from './unit-argument.ts'
-import { buildForSubmission } from './shipped-files.ts'
-import { type UnitFileReader } from './read-unit-files.ts'
+import { errorAt, readUnitSources, type SourceProblem, warningAt } from '@cluster/rollout'
+import type { QuadletFile } from '@cluster/unit-file'
+import {
+  buildClusterUnits,
+  type ClusterUnits,
+  createSourceLineFinder,
+  directoryOf,
+  fileNameOf,
+  type QuadletUnit,
+  readOptionsOrEmpty,
+  renderOptions,
+  type TranslatedQuadletSet,
+  translateQuadletSet,
+} from '@cluster/unit-file/internal'
 import { quadletSuffix } from './quadlet-types.ts'
-import { buildClusterUnits, type ClusterUnits, createSourceLineFinder, directoryOf, fileNameOf, type QuadletUnit, type TranslatedQuadletSet, translateQuadletSet } from '@cluster/unit-file/internal'
-import { type QuadletFile, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
-import { errorAt, readUnitSources, warningAt, type SourceProblem } from '@cluster/rollout'
+import type { UnitFileReader } from './read-unit-files.ts'
+import { buildForSubmission } from './shipped-files.ts'
+import { type FileReadResult, isTemplate, type LineLocator } from './unit-argument.ts'
 
 /** The result of `expandQuadletArguments`. */
 export type QuadletArguments = {

@@ -2,7 +2,6 @@
 
 import type { SourceProblem, SourceTree } from '@cluster/rollout'
 import { attributesOf, expandUnitPath, readShareable, walkShippedPath } from '@cluster/rollout'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
 import {
   buildClusterUnits,
   type ClusterUnits,
@@ -11,6 +10,7 @@ import {
   type LocalFile,
   localPathsOf,
   placeOf,
+  readOptionsOrEmpty,
   shippedOwner,
   type TranslatedQuadletSet,
 } from '@cluster/unit-file/internal'

@@ -2,8 +2,7 @@
 import type { FleetUnit } from '@cluster/fleet-api'
 import type { PlacementVerdict } from '@cluster/scheduler'
 import { createDecidingLineFinder } from '@cluster/scheduler/internal'
-import { hashOptions, renderOptions } from '@cluster/unit-file'
-import { readOptions } from '@cluster/unit-file/internal'
+import { hashOptions, readOptions, renderOptions } from '@cluster/unit-file/internal'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { type LineLocator, type UnitArgument, type UnitFiles, unitAndTemplatePaths } from './unit-argument.ts'
 

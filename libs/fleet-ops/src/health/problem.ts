@@ -7,7 +7,7 @@ import type {
   UnitFailureReason,
   UnitStatusKind,
 } from '@cluster/fleet-api'
-import type { ReachedLimit } from '@cluster/scheduler'
+import type { ReachedLimit } from '@cluster/scheduler/internal'
 import type { BackupFailure } from '../data/backups.ts'
 import type { EnginePause } from './engine-pause-text.ts'
 import { describeRemedy, type Remedy, withReversibleFirstStep } from './remedy.ts'

@@ -1,6 +1,6 @@
 import type { FleetMachine, FleetUnit, FleetUnitState, UnitStatusKind } from '@cluster/fleet-api'
 import { parseUnitOptions } from '@cluster/testing/support/api-cluster'
-import { hashOptions, type UnitFailureKind } from '@cluster/unit-file'
+import { hashOptions, type UnitFailureKind } from '@cluster/unit-file/internal'
 import { expect, it } from 'vitest'
 import { machinesById } from '../cluster/machine-label.ts'
 import { classifyUnits, countUnits } from './unit-health.ts'

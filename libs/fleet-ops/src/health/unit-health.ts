@@ -11,8 +11,8 @@ import {
   unitStatusOf,
 } from '@cluster/fleet-api'
 import { getOrCreate, groupBy } from '@cluster/prelude'
-import { computeTargetUnits } from '@cluster/scheduler'
-import { hashOptions, triggeredUnitName, type UnitOption } from '@cluster/unit-file'
+import { computeTargetUnits } from '@cluster/scheduler/internal'
+import { hashOptions, triggeredUnitName, type UnitOption } from '@cluster/unit-file/internal'
 import { isGlobalUnit, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 import type { MachineDetails } from '../cluster/machine-label.ts'
 import { isActiveOrChanging } from '../wait/unit-status.ts'

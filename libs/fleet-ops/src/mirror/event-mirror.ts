@@ -8,7 +8,8 @@ import type {
   FleetUnitState,
 } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude'
-import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
+import type { Policy } from '@cluster/scheduler'
+import type { RescheduleBrakePolicy } from '@cluster/scheduler/internal'
 import type { ClusterFacts } from '../health/facts.ts'
 import { compareNames } from '../text.ts'
 

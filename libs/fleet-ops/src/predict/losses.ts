@@ -1,7 +1,8 @@
 /** What the loss of machines would do to the store, the engine, the brake and spares. */
 import { canAcknowledge, failureTolerance } from '@cluster/fleet-api'
 import { getOrCreate, groupBy } from '@cluster/prelude'
-import { applyRescheduleBrake, type EngineTask } from '@cluster/scheduler'
+import type { EngineTask } from '@cluster/scheduler'
+import { applyRescheduleBrake } from '@cluster/scheduler/internal'
 import { findStoreMembers } from '../cluster/store-members.ts'
 import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'
 import type { PredictedEffect } from './prediction.ts'

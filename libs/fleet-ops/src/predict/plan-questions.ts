@@ -2,7 +2,7 @@
 import type { FleetUnit } from '@cluster/fleet-api'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { type ClusterChange, type Machine, withConstraints } from '@cluster/scheduler'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import { parseCapacity, readRequirements } from '@cluster/unit-file/internal'
 import { toPlacementFacts } from '../cluster/cluster-snapshot.ts'
 import { findMachine, findUpMachine } from '../cluster/find-machine.ts'

@@ -2,15 +2,8 @@
  * Decides which units a change moves: the scheduler's plan, less what the quorum, the brake and the budgets hold up. For
  * a loss it takes time in proportion to the moves, so that a search can try thousands. See docs/decisions/038.
  */
-import {
-  type ClusterChange,
-  type DryRun,
-  machineLossChanges,
-  type Planner,
-  type Unit,
-  withConstraints,
-} from '@cluster/scheduler'
-import { leavesByStep, matchesMetadata } from '@cluster/scheduler/internal'
+import { type ClusterChange, type DryRun, type Planner, type Unit, withConstraints } from '@cluster/scheduler'
+import { leavesByStep, machineLossChanges, matchesMetadata } from '@cluster/scheduler/internal'
 import { toPlacementFacts } from '../cluster/cluster-snapshot.ts'
 import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'
 import { budgetedCompanions, createBudgetCheck } from './budgets.ts'

@@ -1,6 +1,6 @@
 import type { FleetUnit } from '@cluster/fleet-api'
-import { defaultBrakePolicy } from '@cluster/scheduler'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { defaultBrakePolicy } from '@cluster/scheduler/internal'
+import { readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { expect, it } from 'vitest'
 import { mirrorOf } from '../../test/mirror-of.ts'
 import { predict } from './predict.ts'

@@ -2,7 +2,8 @@
 
 import type { FleetUnit } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
-import type { ClusterChange, LossScenarioSelector, Machine } from '@cluster/scheduler'
+import type { ClusterChange, Machine } from '@cluster/scheduler'
+import type { LossScenarioSelector } from '@cluster/scheduler/internal'
 import { enumerateLossScenarios } from '@cluster/scheduler/internal'
 import { renderAmounts } from '@cluster/unit-file/internal'
 import { match, P } from 'ts-pattern'

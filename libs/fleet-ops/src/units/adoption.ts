@@ -1,7 +1,7 @@
 /** Decides which running units of a host the cluster can adopt, and compares adopted units with their local files. */
 
-import { checkUnit, renderOptions, type UnitOption } from '@cluster/unit-file'
-import { readAtMostOne, renderUnitProblem } from '@cluster/unit-file/internal'
+import { checkUnit } from '@cluster/unit-file'
+import { readAtMostOne, renderOptions, renderUnitProblem, type UnitOption } from '@cluster/unit-file/internal'
 import type { HostUnit } from '@cluster/unit-manager'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents } from '../events.ts'

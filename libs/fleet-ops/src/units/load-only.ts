@@ -2,7 +2,7 @@
 import type { ApplicationStatus, FleetUnit } from '@cluster/fleet-api'
 import { isPlainOneshot } from '@cluster/fleet-api'
 import { groupOf } from '@cluster/rollout'
-import { triggeredUnitName } from '@cluster/unit-file'
+import { triggeredUnitName } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'
 import type { UnitSelection } from './resolve-names.ts'
 

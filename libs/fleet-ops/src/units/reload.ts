@@ -7,7 +7,7 @@ import {
   isUnitRunning,
   type UnitFailureReason,
 } from '@cluster/fleet-api'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { conflictReason, type OpsContext } from '../context.ts'
 import type { OperationEvents } from '../events.ts'

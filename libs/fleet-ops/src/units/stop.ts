@@ -3,7 +3,7 @@
  * units if one request fails (docs/rules/fleet.md §10.3, trap 23).
  */
 import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api'
-import { triggeredUnitName } from '@cluster/unit-file'
+import { triggeredUnitName } from '@cluster/unit-file/internal'
 import { match } from 'ts-pattern'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { isAborted, type OpsContext } from '../context.ts'

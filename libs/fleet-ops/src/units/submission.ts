@@ -7,21 +7,18 @@ import type { FleetUnit } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import { findMachineOfCycles, indexCompanions, isTargetState } from '@cluster/scheduler/internal'
-import {
-  hashOptions,
-  parseUnitFile,
-  readFleetSettings,
-  renderOptions,
-  type UnitFileText,
-  type UnitOption,
-  type UnitProblem,
-} from '@cluster/unit-file'
+import { parseUnitFile, type UnitProblem } from '@cluster/unit-file'
 import {
   checkStandaloneUnit,
   findLocalData,
   findStartAfterCycles,
+  hashOptions,
+  readFleetSettings,
   readOptions,
   readRequirements,
+  renderOptions,
+  type UnitFileText,
+  type UnitOption,
   unrecognizedFleetKeys,
 } from '@cluster/unit-file/internal'
 import { toSchedulerUnits } from '../cluster/cluster-snapshot.ts'

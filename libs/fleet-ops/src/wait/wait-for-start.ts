@@ -1,7 +1,7 @@
 /** Waits for the result of a start or load: on the unit's machine, or on every machine that a global unit fits. */
 
 import type { FleetUnitState, PlacementExplanation } from '@cluster/fleet-api'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import { readSnapshot } from '../cluster/read-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { MachineStartResult, OperationEvents, StartEvent } from '../events.ts'

@@ -1,7 +1,7 @@
 /** Follows the leader while it restarts units, or gives them new texts, one instance at a time. Writes nothing. */
 import type { FleetUnitState } from '@cluster/fleet-api'
 import { groupOf } from '@cluster/rollout'
-import { hashOptions, readFleetSettings } from '@cluster/unit-file'
+import { hashOptions, readFleetSettings } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents, StartEvent } from '../events.ts'
 import { poll } from './poll.ts'

@@ -2,8 +2,7 @@
 
 import { goQuote } from '@cluster/go-text'
 import { tryOrUndefined } from '@cluster/prelude'
-import { encodeText } from '@cluster/unit-file'
-import { decodeBytes } from '@cluster/unit-file/internal'
+import { decodeBytes, encodeText } from '@cluster/unit-file/internal'
 import { decodeBase64 } from './base64.ts'
 import type { CloudConfig, WriteFilesEntry } from './fields.ts'
 import type { FindingReporter } from './finding.ts'

@@ -27,7 +27,7 @@ import {
   stepWaitsOf,
 } from '@cluster/fleet-ops/internal'
 import { getOrCreate } from '@cluster/prelude'
-import { hashOptions } from '@cluster/unit-file'
+import { hashOptions } from '@cluster/unit-file/internal'
 import type { Action } from './actions.ts'
 import type { Cluster } from './cluster.ts'
 import { rebootText } from './reboot-text.ts'

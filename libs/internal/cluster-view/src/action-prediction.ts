@@ -12,7 +12,7 @@ import {
   whatIfErrorLines,
 } from '@cluster/fleet-ops/internal'
 import { err, ok, type Result } from '@cluster/prelude'
-import { machineLossChanges } from '@cluster/scheduler'
+import { machineLossChanges } from '@cluster/scheduler/internal'
 import type { Action } from './actions.ts'
 import type { Cluster } from './cluster.ts'
 import { explainedMax } from './prediction.ts'

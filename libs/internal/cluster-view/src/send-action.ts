@@ -21,7 +21,7 @@ import {
   submitUnits,
 } from '@cluster/fleet-ops/internal'
 import { describeError } from '@cluster/prelude'
-import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
+import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import {
   allOf,
   destroyed,

@@ -3,7 +3,7 @@
  * `renderQuestions([{ kind: 'lose', args: ['fra-b1'] }])`.
  */
 import type { Question } from '@cluster/fleet-ops/internal'
-import type { RemedyAction } from '@cluster/scheduler'
+import type { RemedyAction } from '@cluster/scheduler/internal'
 import { labelTexts } from './text.ts'
 
 export type { Question } from '@cluster/fleet-ops/internal'

@@ -1,7 +1,7 @@
 /** The views of applications, of events and of the editor. */
 import { commitRevision } from '@cluster/fleet-ops/internal'
 import { buildRevision, createSourceTree } from '@cluster/rollout'
-import { renderOptions } from '@cluster/unit-file'
+import { renderOptions } from '@cluster/unit-file/internal'
 import { applyPatch } from 'diff'
 import { describe, expect, it } from 'vitest'
 import { decodeExactText } from '../src/exact-text.ts'

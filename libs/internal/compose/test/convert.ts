@@ -1,12 +1,7 @@
 /** Loads and converts a project in memory, and runs its units on the model of systemd in `@cluster/unit-file`. */
 import { ok } from '@cluster/prelude'
-import { readOptionsOrEmpty, translateQuadlet } from '@cluster/unit-file'
-import {
-  type ClusterUnits,
-  expandCommandArguments,
-  parseEnvironmentFile,
-  parseExecLine,
-} from '@cluster/unit-file/internal'
+import { expandCommandArguments, translateQuadlet } from '@cluster/unit-file'
+import { type ClusterUnits, parseEnvironmentFile, parseExecLine, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import {
   type Conversion,
   convertProject,

@@ -4,7 +4,7 @@
  */
 
 export type { TargetState } from '@cluster/scheduler'
-export type { UnitOption } from '@cluster/unit-file'
+export type { UnitOption } from '@cluster/unit-file/internal'
 export {
   type ApplicationHistoryEntry,
   type ApplicationInstance,

@@ -1,7 +1,7 @@
 /** `putUnit` of the client: chooses the route by the form of the content, and finds the template of an instance. */
 
 import type { TargetState } from '@cluster/scheduler'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import { FleetApiError, isFleetApiError } from './errors.ts'
 import type { RouteCaller } from './route-caller.ts'
 import { routes } from './routes.ts'

@@ -16,7 +16,7 @@ import {
 } from '@cluster/rollout'
 import type { Explanation, PlacementVerdict } from '@cluster/scheduler'
 import { verdictText } from '@cluster/scheduler/internal'
-import { unitFailureKinds } from '@cluster/unit-file'
+import { unitFailureKinds } from '@cluster/unit-file/internal'
 import * as v from 'valibot'
 import { refusal } from './refusal.ts'
 import { limitedString, unitText } from './request-limits.ts'

@@ -2,7 +2,7 @@
  * The status of a unit on a machine. The planner, names, the API, fleetctl, metrics and the console all read it from
  * `unitStatusOf`, so they cannot disagree. A combination that no rule here knows counts as `stopped`. Pure.
  */
-import type { UnitFailureKind } from '@cluster/unit-file'
+import type { UnitFailureKind } from '@cluster/unit-file/internal'
 import { mayBeSkipped, parseBoolean } from '@cluster/unit-file/internal'
 import type { FleetUnit, FleetUnitState, UnitFailureReason } from './schema.ts'
 

@@ -13,7 +13,8 @@ import {
 } from '@cluster/prelude'
 import type { Transfer } from '@cluster/rollout'
 import { describeStepCause, type RebootEvent, type Step } from '@cluster/rollout'
-import { describeTaskReason, type EngineTask, type MachineTask } from '@cluster/scheduler'
+import { describeTaskReason, type EngineTask } from '@cluster/scheduler'
+import type { MachineTask } from '@cluster/scheduler/internal'
 import { migrationEngineVersion } from './registry/codec.ts'
 
 /** The audit record of a request that made a change or was denied, or of a grant of secrets. */

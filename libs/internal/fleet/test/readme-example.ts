@@ -2,7 +2,7 @@ import { createFleet, createKeyspace, createRegistry } from '@cluster/fleet'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { createFakeSystemd } from '@cluster/testing/internal'
-import { hashOptions, renderOptions } from '@cluster/unit-file'
+import { hashOptions, renderOptions } from '@cluster/unit-file/internal'
 
 // Two machines over one store, in one process and in virtual time.
 const clock = createManualClock()

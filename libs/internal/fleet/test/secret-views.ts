@@ -1,7 +1,7 @@
 /** Views of a registry in which the units of the application `shop` name the secret `password`. */
 import { toRevision } from '@cluster/kv/internal'
 import { secretSetOf } from '@cluster/rollout'
-import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
+import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import type { ClusterView } from '../src/registry/cluster-view.ts'
 import { encodeJobObject, encodeUnitText } from '../src/registry/codec.ts'
 import { createKeyspace } from '../src/registry/keyspace.ts'

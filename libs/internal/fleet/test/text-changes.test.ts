@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { isUnitReady, unitStatusOf } from '@cluster/fleet-api'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
-import { hashOptions } from '@cluster/unit-file'
+import { hashOptions } from '@cluster/unit-file/internal'
 import { loadableUnit } from '@cluster/unit-manager'
 import { describe, expect, it, vi } from 'vitest'
 import { encodeJobObject, encodeUnitText } from '../src/registry/codec.ts'

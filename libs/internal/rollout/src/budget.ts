@@ -1,5 +1,5 @@
 /** The budget of a group: how many of its instances a step may leave unavailable. */
-import type { MaxUnavailable } from '@cluster/unit-file'
+import type { MaxUnavailable } from '@cluster/unit-file/internal'
 
 /**
  * How many instances may be unavailable during a step, the step's own included; `Infinity` without `MaxUnavailable=`.

@@ -4,7 +4,7 @@
  */
 
 import { err, ok, type Result } from '@cluster/prelude'
-import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
+import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file/internal'
 import type { Application, RevisionRecord, StoredApplication } from './application.ts'
 import { isBackupUnit } from './data/backup-set.ts'
 import type { RevisionCause } from './facts/cause.ts'

@@ -2,16 +2,25 @@
  * The groups that stay ahead when an application goes back to an earlier revision. A newer program may have converted
  * its data, so no command starts an older one on that data unless the operator names the group.
  */
-import { groupOf } from './steps.ts'
-import { withoutSecretBinding } from './secret-binding.ts'
-import { groupInstances, instanceName } from './revision-instances.ts'
-import { type Revision, type RevisionGroup } from './revision.ts'
-import { guardsData, settingsOf } from './planner/unit-text.ts'
-import { isBackupUnit } from './data/backup-set.ts'
-import { type StoredApplication } from './application.ts'
-import { createsResource, dataKey, findDataPlaces, listedUnits, parseFleetName } from '@cluster/unit-file/internal'
-import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
+
 import { getOrCreate, groupBy } from '@cluster/prelude'
+import {
+  createsResource,
+  dataKey,
+  findDataPlaces,
+  listedUnits,
+  parseFleetName,
+  readOptionsOrEmpty,
+  renderOptions,
+  type UnitOption,
+} from '@cluster/unit-file/internal'
+import type { StoredApplication } from './application.ts'
+import { isBackupUnit } from './data/backup-set.ts'
+import { guardsData, settingsOf } from './planner/unit-text.ts'
+import type { Revision, RevisionGroup } from './revision.ts'
+import { groupInstances, instanceName } from './revision-instances.ts'
+import { withoutSecretBinding } from './secret-binding.ts'
+import { groupOf } from './steps.ts'
 
 type Options = readonly UnitOption[]
 

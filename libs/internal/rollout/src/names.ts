@@ -4,8 +4,13 @@
  * because its units outlive its fleetd. So it removes an instance only if clients have another one to go to.
  */
 import { groupBy, ipAddressScope } from '@cluster/prelude'
-import { readFleetSettings, type UnitOption, type UnitPort } from '@cluster/unit-file'
-import { isInAutomaticPortRange, parseFleetName } from '@cluster/unit-file/internal'
+import {
+  isInAutomaticPortRange,
+  parseFleetName,
+  readFleetSettings,
+  type UnitOption,
+  type UnitPort,
+} from '@cluster/unit-file/internal'
 import * as v from 'valibot'
 import { sha256Hex } from './build/encoding.ts'
 import type { Stored } from './facts/fact.ts'

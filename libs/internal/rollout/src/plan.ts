@@ -1,19 +1,30 @@
 /** The plan of a proposal: what it does to each unit that the cluster has now. */
 
-import { groupOf } from './steps.ts'
-import { revisionSecrets } from './secret-binding.ts'
-import { groupInstances, type RevisionInstance, revisionInstances } from './revision-instances.ts'
-import { type FileEntry, type Revision, type RevisionGroup } from './revision.ts'
-import { findNameConflict, hasName, nameOfUnit } from './names.ts'
-import { type Refusal } from './facts/refusal.ts'
-import { type BackupSet } from './data/backup-set.ts'
-import { type Proposal, wantedRevision } from './commit.ts'
-import { imageDirectoryOf } from './build/oci-layout.ts'
-import { withArchivesAsDirectories } from './build/archive.ts'
-import { type Application, type StoredApplication } from './application.ts'
-import { classifyUnitChange, findLocalData, findResourceUsers, listedUnits, parseFleetName, readBackupSettings, readRequirements } from '@cluster/unit-file/internal'
-import { readFleetSettings, readOptionsOrEmpty, type UnitOption, type UnitTextChange } from '@cluster/unit-file'
 import { getOrCreate, groupBy, SetMultimap } from '@cluster/prelude'
+import {
+  classifyUnitChange,
+  findLocalData,
+  findResourceUsers,
+  listedUnits,
+  parseFleetName,
+  readBackupSettings,
+  readFleetSettings,
+  readOptionsOrEmpty,
+  readRequirements,
+  type UnitOption,
+  type UnitTextChange,
+} from '@cluster/unit-file/internal'
+import type { Application, StoredApplication } from './application.ts'
+import { withArchivesAsDirectories } from './build/archive.ts'
+import { imageDirectoryOf } from './build/oci-layout.ts'
+import { type Proposal, wantedRevision } from './commit.ts'
+import type { BackupSet } from './data/backup-set.ts'
+import type { Refusal } from './facts/refusal.ts'
+import { findNameConflict, hasName, nameOfUnit } from './names.ts'
+import type { FileEntry, Revision, RevisionGroup } from './revision.ts'
+import { groupInstances, type RevisionInstance, revisionInstances } from './revision-instances.ts'
+import { revisionSecrets } from './secret-binding.ts'
+import { groupOf } from './steps.ts'
 
 /** The part of a cluster that a plan depends on. */
 export type PlanCluster = {

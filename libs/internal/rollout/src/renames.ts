@@ -1,11 +1,11 @@
 /** Finds the units that must stop before a renamed one starts. See docs/decisions/042-homes-belong-to-data.md. */
 import { dataOverlaps } from '@cluster/scheduler/internal'
-import { readFleetSettings } from '@cluster/unit-file'
 import {
   findDataKeys,
   findFixedContainerNames,
   findPublishedPorts,
   parseFleetName,
+  readFleetSettings,
   readRequirements,
 } from '@cluster/unit-file/internal'
 import type { NamedOptions } from './planner/group-order.ts'

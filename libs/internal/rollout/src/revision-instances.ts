@@ -1,7 +1,6 @@
 /** The units that a revision asks for, and the revision that an application asks for. */
 import { getOrCreate } from '@cluster/prelude'
-import { readOptionsOrEmpty, triggeredUnitName } from '@cluster/unit-file'
-import { listedUnits } from '@cluster/unit-file/internal'
+import { listedUnits, readOptionsOrEmpty, triggeredUnitName } from '@cluster/unit-file/internal'
 import type { Application, RevisionRecord } from './application.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
 

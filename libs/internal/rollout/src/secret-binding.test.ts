@@ -1,5 +1,9 @@
-import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
-import { secretSetsDirectory, secretsPlaceholder } from '@cluster/unit-file/internal'
+import {
+  readFleetSettings,
+  readOptionsOrEmpty,
+  secretSetsDirectory,
+  secretsPlaceholder,
+} from '@cluster/unit-file/internal'
 import { describe, expect, it } from 'vitest'
 import type { Application, StoredApplication } from './application.ts'
 import { missingSecretRefusals, proposeRollback, proposeSecretChange } from './commit.ts'

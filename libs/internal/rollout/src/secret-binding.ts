@@ -4,19 +4,17 @@
  */
 import { getOrCreate } from '@cluster/prelude'
 import {
+  findNeededLogins,
   isLoginSecret,
+  loginAssignmentOf,
+  mayRunContainers,
   readFleetSettings,
   readOptionsOrEmpty,
   renderOptions,
   type SecretReference,
-  type UnitOption,
-} from '@cluster/unit-file'
-import {
-  findNeededLogins,
-  loginAssignmentOf,
-  mayRunContainers,
   secretSetsDirectory,
   secretsPlaceholder,
+  type UnitOption,
 } from '@cluster/unit-file/internal'
 import { sha256Hex } from './build/encoding.ts'
 import type { Revision, RevisionGroup } from './revision.ts'

@@ -4,7 +4,7 @@
  * and `skipped` has a condition that is not met, except on the machine that ends its name.
  */
 import { assert } from '@cluster/prelude'
-import { unitFromText } from '@cluster/scheduler'
+import { unitFromStoredText } from '@cluster/scheduler/internal'
 import type { RevisionCause } from '../src/facts/cause.ts'
 import {
   type Application,
@@ -112,7 +112,7 @@ export function createFakeCluster() {
   const set = <Value>(map: Map<string, Value>, key: string, value: Value | undefined) =>
     value === undefined ? map.delete(key) : map.set(key, value)
   const put = (name: string, text: UnitText, more: Partial<StoredUnit> = {}) =>
-    units.set(name, { ...unitFromText(name, text.text), ...units.get(name), ...text, ...more })
+    units.set(name, { ...unitFromStoredText(name, text.text), ...units.get(name), ...text, ...more })
 
   function execute(write: Write): unknown {
     if (write.kind === 'application') return set(applications, write.name, write.after)

@@ -1,5 +1,5 @@
 import { buildRevision, createSourceTree, groupInstances, unavailableLimit } from '@cluster/rollout'
-import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
+import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 
 const web = '[Service]\nExecStart=/usr/bin/shop\nRestart=always\n[X-Fleet]\nReplicas=8\nPort=auto\nMaxUnavailable=25%\n'
 const built = buildRevision({ name: 'shop', files: createSourceTree({ 'web@.service': web }) })

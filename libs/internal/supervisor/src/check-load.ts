@@ -1,7 +1,7 @@
 /** Checks on load that a unit can run without systemd. An unsupported option is refused with its line and a remedy. */
 
-import { evaluateUnit, type SpecifierContext } from '@cluster/unit-file'
-import { readOptions } from '@cluster/unit-file/internal'
+import { evaluateUnit } from '@cluster/unit-file'
+import { readOptions, type SpecifierContext } from '@cluster/unit-file/internal'
 import { type LoadableUnit, SystemdError, unitTypeOf } from '@cluster/unit-manager'
 import { supervisorAccount } from './service/accounts.ts'
 import { checkUnitOptionSupport } from './supported-options.ts'

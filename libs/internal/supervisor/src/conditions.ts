@@ -2,7 +2,7 @@
 
 import { existsSync, lstatSync, readdirSync, statSync } from 'node:fs'
 import { tryOrUndefined } from '@cluster/prelude'
-import type { UnitCondition } from '@cluster/unit-file'
+import type { UnitCondition } from '@cluster/unit-file/internal'
 import { describeCondition } from '@cluster/unit-manager'
 import { isExecutable } from './best-effort.ts'
 

@@ -5,7 +5,7 @@
 
 import { existsSync } from 'node:fs'
 import { arch, homedir, hostname, release, tmpdir, userInfo } from 'node:os'
-import type { SpecifierContext } from '@cluster/unit-file'
+import type { SpecifierContext } from '@cluster/unit-file/internal'
 import { parseEnvironmentFile } from '@cluster/unit-file/internal'
 import { readTextOrEmpty } from './best-effort.ts'
 import { processCredentialsDirectory } from './secret-sets.ts'

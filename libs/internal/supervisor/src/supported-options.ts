@@ -1,7 +1,6 @@
 /** What the supervisor does with each option of a unit: it supports it, ignores it with a warning, or refuses the unit. */
 import { getOrCreate } from '@cluster/prelude'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
-import { knownOption, parseBoolean, parseTimeSpan, readSections } from '@cluster/unit-file/internal'
+import { knownOption, parseBoolean, parseTimeSpan, readOptionsOrEmpty, readSections } from '@cluster/unit-file/internal'
 import { unitTypeOf } from '@cluster/unit-manager'
 
 /** The user that the supervisor runs as. */

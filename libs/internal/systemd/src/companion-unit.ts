@@ -2,10 +2,10 @@
  * The unit in which `HealthCheck=exec` or a session runs. It gets the `[Service]` lines of its unit and of the drop-ins as
  * text, because only text can carry a setting that this code does not know. Pure.
  */
-import { escapeSpecifiers } from '@cluster/unit-file/internal'
+
 import { valueOr } from '@cluster/prelude'
-import { expandSpecifiers, type UnitOption } from '@cluster/unit-file'
-import { knownOptions, unitNameParts } from '@cluster/unit-file/internal'
+import { expandSpecifiers } from '@cluster/unit-file'
+import { escapeSpecifiers, knownOptions, type UnitOption, unitNameParts } from '@cluster/unit-file/internal'
 import { isLifecycleKey, SystemdError } from '@cluster/unit-manager'
 import { dbusArrayItems } from './systemd-bus.ts'
 

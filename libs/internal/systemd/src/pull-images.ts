@@ -2,7 +2,7 @@
 
 import type { Logger } from '@cluster/prelude'
 import { createSerialQueue } from '@cluster/prelude'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { findUnitImages, pullMissingImage } from '@cluster/unit-manager'
 import { type CommandRunner, runAsTransientUnit } from './run-as-unit.ts'
 

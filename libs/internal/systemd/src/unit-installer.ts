@@ -1,8 +1,12 @@
 /** Writes unit files, links and enables them in systemd, and reloads systemd when that is needed. */
 
 import type { Logger } from '@cluster/prelude'
-import { renderOptions } from '@cluster/unit-file'
-import { installOptions, readAtMostOneFromText, unitsListedInInstallKey } from '@cluster/unit-file/internal'
+import {
+  installOptions,
+  readAtMostOneFromText,
+  renderOptions,
+  unitsListedInInstallKey,
+} from '@cluster/unit-file/internal'
 import type { UnitDirectory } from '@cluster/unit-manager'
 import { type LoadableUnit, SystemdError, type UnitChangeEmitter, unitNameTakenError } from '@cluster/unit-manager'
 import { type FencingGuards, withFencingGuard } from './fencing.ts'

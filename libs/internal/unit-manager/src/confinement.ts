@@ -2,8 +2,8 @@
  * Classifies the settings of `[Service]` by their effect on the rights of a process. The lists name the exceptions, so a
  * setting of a future systemd counts as a restriction. Pure.
  */
-import { parseUnitFile, type UnitOption } from '@cluster/unit-file'
-import { parseBoolean } from '@cluster/unit-file/internal'
+import { parseUnitFile } from '@cluster/unit-file'
+import { parseBoolean, type UnitOption } from '@cluster/unit-file/internal'
 
 const anyOf = (patterns: string): RegExp => new RegExp(`^(?:${patterns.replace(/\s+/g, '|')})$`)
 

@@ -7,7 +7,7 @@
  * stopped only after that command.
  */
 
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import {
   type ContainerRunCommand,
   containerRunOptionValue,

@@ -3,7 +3,7 @@
  * unit would be reported as active during the download, or hit its start timeout.
  */
 
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import {
   type ContainerRunCommand,
   escapeVariables,

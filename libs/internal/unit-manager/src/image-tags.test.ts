@@ -1,4 +1,4 @@
-import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { expect, it } from 'vitest'
 import { findImageTags, withImageDigests } from './image-tags.ts'
 import { findUnitImages } from './unit-images.ts'

@@ -3,7 +3,7 @@
  *
  * @see docs/decisions/054-image-digests.md
  */
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import { containerRunOptionValue, findContainerRunCommands } from '@cluster/unit-file/internal'
 import { findWrittenImages, providesOwnImages, type WrittenImage } from './unit-images.ts'
 

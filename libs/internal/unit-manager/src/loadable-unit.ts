@@ -1,6 +1,5 @@
 /** Prepares the text of a unit file for `UnitManager.load`. */
-import { hashOptions, renderOptions } from '@cluster/unit-file'
-import { readOptions } from '@cluster/unit-file/internal'
+import { hashOptions, readOptions, renderOptions } from '@cluster/unit-file/internal'
 import { SystemdError } from './errors.ts'
 import type { LoadableUnit } from './unit-manager.ts'
 

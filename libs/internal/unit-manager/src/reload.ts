@@ -1,5 +1,5 @@
 /** What all managers share about `ExecReload=`. */
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import { SystemdError } from './errors.ts'
 
 /** Whether `systemctl reload` applies to a unit with this text. */

@@ -10,13 +10,14 @@ import { join } from 'node:path'
 import { ensureDirectory, isAtomicWriteTempName, writeFileAtomic } from '@cluster/fs'
 import type { Logger } from '@cluster/prelude'
 import { errnoOf, messageOf } from '@cluster/prelude'
-import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import {
   type AtMostOneSettings,
   findNamedContainers,
   hashRenderedUnit,
   readAtMostOne,
+  readFleetSettings,
   readOptions,
+  readOptionsOrEmpty,
 } from '@cluster/unit-file/internal'
 import { isConfined } from './confinement.ts'
 import { stripLocalUnitEdits, withContainerCleanup } from './container-cleanup.ts'

@@ -1,5 +1,4 @@
-import { readOptionsOrEmpty } from '@cluster/unit-file'
-import { fileSetsDirectory, imageLoadCommand } from '@cluster/unit-file/internal'
+import { fileSetsDirectory, imageLoadCommand, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { expect, it } from 'vitest'
 import { findUnitImages, providesOwnImages, pullMissingImage } from './unit-images.ts'
 

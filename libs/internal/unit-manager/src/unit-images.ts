@@ -1,5 +1,4 @@
 /** Finds the container images of a unit, so that they can be pulled before the unit is started. Pure. */
-import { registryOfImage, type UnitOption } from '@cluster/unit-file'
 import {
   expandFleetSpecifiers,
   fileSetsDirectory,
@@ -9,9 +8,11 @@ import {
   isHostPathCommand,
   loginAssignmentOf,
   loginDirectorySuffix,
+  registryOfImage,
   secretSetsDirectory,
   shippedImageDirectory,
   shippedImageName,
+  type UnitOption,
 } from '@cluster/unit-file/internal'
 import { isConfined } from './confinement.ts'
 import { SystemdError } from './errors.ts'

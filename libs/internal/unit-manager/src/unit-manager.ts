@@ -4,7 +4,7 @@
  */
 
 import type { Handle } from '@cluster/prelude'
-import type { HealthCheck } from '@cluster/unit-file'
+import type { HealthCheck } from '@cluster/unit-file/internal'
 import type { ContainerImage } from './unit-images.ts'
 
 /** The numbers of a unit's ports, by name, in the order of `Port=`. */

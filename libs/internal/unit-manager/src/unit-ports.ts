@@ -1,5 +1,5 @@
 /** What `Port=` and `HealthCheck=` mean for a unit manager. Pure. */
-import type { FleetSettings, UnitPort } from '@cluster/unit-file'
+import type { FleetSettings, UnitPort } from '@cluster/unit-file/internal'
 import { portVariable } from '@cluster/unit-file/internal'
 import { appendedBlockMarker } from './container-cleanup.ts'
 import type { UnitPorts, UnitRuntimeState } from './unit-manager.ts'

@@ -1,9 +1,10 @@
 /** Explains a unit's placement: the verdict for each machine, and the state of the units that it waits for. */
 
-import { compareUtf8, partitionPoint } from '@cluster/prelude'
-import type { ClusterState, Machine, Unit } from '../model.ts'
+import { argumentRules, compareUtf8, partitionPoint } from '@cluster/prelude'
+import { check, readState } from '../input.ts'
+import type { ClusterInput, ClusterState, Machine, Unit } from '../model.ts'
 import { plannerOptionKeys, refuseUnknownKeys } from '../options.ts'
-import { createPlanner, createPlannerYielding, type Planner } from '../planner.ts'
+import { createPlanner, createPlannerYielding, isPlanner, type Planner } from '../planner.ts'
 import { matchesMetadata } from '../rules/api-metadata.ts'
 import { isConflict } from '../rules/conflict.ts'
 import { isNotDrained, withoutDrainedMachines } from '../rules/drain.ts'
@@ -30,11 +31,13 @@ import { createDecidingLineFinder } from './rule-line.ts'
  * @throws SchedulerError as `createPlanner` does
  */
 export function explain<UnitData = unknown, MachineData = unknown>(
-  cluster: ClusterState<UnitData, MachineData> | Planner<UnitData, MachineData>,
+  cluster: ClusterInput<UnitData, MachineData> | Planner<UnitData, MachineData>,
   unitName: string,
   options: ExplainOptions<UnitData, MachineData> = {},
 ): Explanation {
-  return runSync(explainYielding(cluster, unitName, options))
+  check.argument('unitName', unitName, argumentRules.string)
+  check.members('options', options, { textOf: argumentRules.optional(argumentRules.function) })
+  return runSync(explainYielding(isPlanner(cluster) ? cluster : readState(cluster), unitName, options))
 }
 
 /** Like `explain`, but yields while it plans a large cluster. */
@@ -43,7 +46,7 @@ export function* explainYielding<UnitData = unknown, MachineData = unknown>(
   unitName: string,
   options: ExplainOptions<UnitData, MachineData>,
 ): Generator<undefined, Explanation, undefined> {
-  const isHeld = 'apply' in cluster
+  const isHeld = isPlanner(cluster)
   if (isHeld)
     refuseUnknownKeys(
       options,

@@ -1,11 +1,13 @@
 /** Suggests the smallest changes that would let an unplaced unit run. Each is checked with a dry run first. */
 
-import { compareUtf8, groupBy, isClusterError } from '@cluster/prelude'
+import { argumentRules, compareUtf8, groupBy, isClusterError } from '@cluster/prelude'
 import { matchGlob } from '@cluster/unit-file/internal'
 import type { DryRun } from '../dry-run.ts'
-import type { Amounts, ClusterChange, Machine, Unit } from '../model.ts'
+import { check } from '../input.ts'
+import type { Amounts, ClusterChange, ClusterInput, Machine, Unit } from '../model.ts'
 import { refuseUnknownKeys } from '../options.ts'
 import type { Planner } from '../planner.ts'
+import { plannerOf } from '../planner.ts'
 import { replacedMachineId } from '../rules/constraints.ts'
 import { domainOf } from '../rules/max-per.ts'
 import { architectureKey } from '../rules/metadata.ts'
@@ -74,10 +76,16 @@ export type RemedySearchLimits = {
  * unplaced, then by kind, `size` and number of moves. The result is empty if the unit is placed, global or inactive, or
  * if only several changes together would help. One line of a template gives one remedy, and `most` drops the best remedy
  * of a kind last.
- * @param planner is left unchanged
+ * @param cluster a state, which is planned first, or a planner, which is left unchanged
  * @throws SchedulerError `scheduler/invalid-option` if `limits` has an unknown key
  */
-export function findRemedies(planner: Planner, unitName: string, limits: RemedySearchLimits = {}): readonly Remedy[] {
+export function findRemedies(
+  cluster: ClusterInput | Planner,
+  unitName: string,
+  limits: RemedySearchLimits = {},
+): readonly Remedy[] {
+  check.argument('unitName', unitName, argumentRules.string)
+  const planner = plannerOf(cluster)
   refuseUnknownKeys(limits, ['most', 'tries', 'triesPerKind'], 'the limits')
   const { most = 5, tries = 100, triesPerKind = tries } = limits
   const unit = planner.unitByName(unitName)
@@ -119,6 +127,7 @@ function unlessRuleFails<Result>(attempt: () => Result): Result | undefined {
 
 /** Renders a remedy: `relabel m3 disk=ssd`. */
 export function remedyText(repair: RemedyAction): string {
+  check.argument('remedy', repair, argumentRules.having('a remedy of findRemedies()', 'kind'))
   switch (repair.kind) {
     case 'uncordon':
       return `uncordon ${repair.machine}`

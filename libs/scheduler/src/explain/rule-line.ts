@@ -1,8 +1,8 @@
 /** Finds the `[X-Fleet]` line of a unit file that explains why a machine cannot run the unit. */
 
 import { getOrCreate } from '@cluster/prelude'
-import { type FleetRequirements, parseUnitFile } from '@cluster/unit-file'
-import { matchGlob, readRequirements } from '@cluster/unit-file/internal'
+import { parseUnitFile } from '@cluster/unit-file'
+import { type FleetRequirements, matchGlob, readRequirements } from '@cluster/unit-file/internal'
 import type { PlacementSettings } from '../model.ts'
 import { readPlacementSettings } from '../placement-settings.ts'
 import type { PlacementVerdict } from '../rules/verdict.ts'

@@ -13,7 +13,7 @@ const planner = createPlanner({
 })
 
 it('a loss tells which units had no place even before it', () => {
-  const { failing, total, worst, unplacedBefore } = findWorstMachineLoss(planner, { kind: 'any', count: 1 })
+  const { failing, total, worst, unplacedBefore } = findWorstMachineLoss(planner)
   expect({ failing, total, worst: worst?.machines, unplacedBefore }).toEqual({
     failing: 1,
     total: 2,
@@ -34,7 +34,7 @@ it('tells why units have no place, now and after a loss, and stays as it was', (
 })
 
 it('answers for a cluster without machines', () => {
-  const { total, worst } = findWorstMachineLoss(createPlanner({ machines: [], units: [] }), { kind: 'any', count: 1 })
+  const { total, worst } = findWorstMachineLoss(createPlanner({ machines: [], units: [] }))
   expect([total, worst]).toEqual([0, undefined])
 })
 
@@ -42,4 +42,11 @@ it('answers as after the changes during an inspection, and as before afterwards'
   const read = () => [planner.isUnplaced('web.service'), planner.ableToRun('web.service').length]
   expect(planner.inspect(machineLossChanges(['m-a']), read)).toEqual([true, 1])
   expect(read()).toEqual([false, 2])
+})
+
+it('simulates the loss of each zone, or of each pair, from a state', () => {
+  const state = { ...planner.state(), machines: [...machines, { id: 'm-c', metadata: { zone: 'a' } }] }
+  expect(findWorstMachineLoss(state)).toMatchObject({ total: 3, failing: 0 })
+  expect(findWorstMachineLoss(state, { count: 2 })).toMatchObject({ total: 3, failing: 1 })
+  expect(findWorstMachineLoss(state, { per: 'zone' })).toMatchObject({ total: 2, worst: { machines: ['m-a', 'm-c'] } })
 })

@@ -1,9 +1,11 @@
 /** What-if analysis: predicts the effect of drained, lost or added machines and of changed units. */
 
-import { assert, compareUtf8, getOrCreate } from '@cluster/prelude'
+import { argumentRules, assert, compareUtf8, getOrCreate } from '@cluster/prelude'
 import type { DryRun } from '../dry-run.ts'
-import type { ClusterChange, ClusterState, Machine } from '../model.ts'
-import { createPlanner, type Planner } from '../planner.ts'
+import { SchedulerError } from '../errors.ts'
+import { check, readChanges } from '../input.ts'
+import type { ChangeInput, ClusterChange, ClusterInput, Machine } from '../model.ts'
+import { createPlanner, type Planner, plannerOf } from '../planner.ts'
 import type { Policy } from '../policy.ts'
 import type { PlannerOptions } from '../rules/rule.ts'
 import { explain } from './explain.ts'
@@ -15,8 +17,8 @@ import type { ExplainOptions, Explanation } from './explanation.ts'
  * @throws SchedulerError as `createPlanner` does
  */
 export const whatIf = <UnitData = unknown, MachineData = unknown>(
-  state: ClusterState<UnitData, MachineData>,
-  changes: readonly ClusterChange<UnitData, MachineData>[],
+  state: ClusterInput<UnitData, MachineData>,
+  changes: readonly ChangeInput<UnitData, MachineData>[],
   options?: Policy | PlannerOptions<UnitData, MachineData>,
 ): DryRun => createPlanner(state, options).attempt(changes)
 
@@ -26,11 +28,13 @@ export const whatIf = <UnitData = unknown, MachineData = unknown>(
  * @throws SchedulerError if a change or an option is invalid, or `scheduler/rule-failed`
  */
 export function explainUnplaced(
-  planner: Planner,
-  changes: readonly ClusterChange[] = [],
+  cluster: ClusterInput | Planner,
+  changes: readonly ChangeInput[] = [],
   options: ExplainOptions = {},
 ): readonly Explanation[] {
-  const after = changes.length === 0 ? planner : plannerAfterChanges(planner, changes)
+  check.argument('options', options, argumentRules.object)
+  const [planner, checked] = [plannerOf(cluster), readChanges(changes)]
+  const after = checked.length === 0 ? planner : plannerAfterChanges(planner, checked)
   return after.unplaced().map((unit) => explain(after, unit, options))
 }
 
@@ -111,12 +115,42 @@ export function* simulateMachineLosses(
   if (done === 0) yield { done, total, latest: undefined, worst, failing, unplacedBefore }
 }
 
-/** Simulates each loss, and returns the worst: `findWorstMachineLoss(planner, { kind: 'any', count: 1 })`. */
-export function findWorstMachineLoss(planner: Planner, which: LossScenarioSelector): LossSimulationProgress {
+/** Which machines are lost together: any `count` of them, or all that have one value of the metadata key `per`. */
+export type MachineLossOptions =
+  | { readonly count?: number | undefined; readonly per?: undefined }
+  | { readonly per: string; readonly count?: undefined }
+
+/** The result of `findWorstMachineLoss`. `total` is the number of sets of machines whose loss was simulated. */
+export type MachineLossReport = Omit<LossSimulationProgress, 'done' | 'latest'>
+
+/**
+ * Simulates the loss of each machine, and returns the worst. With `{ count: 2 }` it simulates each pair, and with
+ * `{ per: 'zone' }` each zone. It takes one dry run for each set, and there are n!/(count! (n − count)!) sets.
+ *
+ * @param cluster a state, which is planned first, or a planner, which is left unchanged
+ * @throws SchedulerError `scheduler/invalid-option`, also if no machine has the key `per`; and as `createPlanner` does
+ */
+export function findWorstMachineLoss(
+  cluster: ClusterInput | Planner,
+  options: MachineLossOptions = {},
+): MachineLossReport {
+  const { optional, integer, string } = argumentRules
+  check.options('options', options, { count: optional(integer(1)), per: optional(string) })
+  const { count, per } = options
+  const refuse = (message: string, hint: string) => new SchedulerError('scheduler/invalid-option', message, { hint })
+  if (count !== undefined && per !== undefined) throw refuse('the options have both count and per', 'give one of them')
+  const planner = plannerOf(cluster)
+  const which: LossScenarioSelector =
+    per === undefined ? { kind: 'any', count: count ?? 1 } : { kind: 'metadata', key: per }
+  const scenarios = enumerateLossScenarios(planner.machines(), which)
+  // Without a single simulation, the report would say that no loss does harm.
+  if (per !== undefined && scenarios.total === 0)
+    throw refuse(`no machine has the metadata key “${per}”`, 'correct per')
   let last: LossSimulationProgress | undefined
-  for (const step of simulateMachineLosses(planner, enumerateLossScenarios(planner.machines(), which))) last = step
+  for (const step of simulateMachineLosses(planner, scenarios)) last = step
   assert(last !== undefined, 'there is an answer even without any set')
-  return last
+  const { total, failing, worst, unplacedBefore } = last
+  return { total, failing, worst, unplacedBefore }
 }
 
 function isWorse(one: DryRun, other: DryRun): boolean {

@@ -1,8 +1,10 @@
 /** Plans a rebalance: the most even layout that a limited number of moves can reach without breaking a rule. */
+
 import { SchedulerError } from '../errors.ts'
 import { type ClusterModel, createClusterModel, type Rules } from '../indexes/cluster-model.ts'
 import { buildUnitEntriesYielding } from '../indexes/prepare-units.ts'
-import type { Amounts, ClusterState, Unit } from '../model.ts'
+import { readState } from '../input.ts'
+import type { Amounts, ClusterInput, ClusterState, Unit } from '../model.ts'
 import { checkOptions, plannerOptionKeys, refuseUnknownKeys } from '../options.ts'
 import { allRules } from '../rules/all-rules.ts'
 import { planTasksYielding } from '../rules/decide.ts'
@@ -59,9 +61,9 @@ export type RebalancePlan = {
  * @throws SchedulerError scheduler/invalid-option, and the errors of `createPlanner`
  */
 export const planRebalance = <UnitData = unknown, MachineData = unknown>(
-  state: ClusterState<UnitData, MachineData>,
+  state: ClusterInput<UnitData, MachineData>,
   options: RebalanceOptions<UnitData, MachineData>,
-): RebalancePlan => runSync(planRebalanceYielding(state, options))
+): RebalancePlan => runSync(planRebalanceYielding(readState(state), options))
 
 /** Like `planRebalance`, but yields so that the caller can keep its event loop responsive. */
 export function* planRebalanceYielding<UnitData = unknown, MachineData = unknown>(

@@ -5,7 +5,8 @@
 
 import { compareUtf8 } from '@cluster/prelude'
 import { applyTasks } from '../apply-tasks.ts'
-import type { Amounts, ClusterState, Machine, Unit } from '../model.ts'
+import { readState } from '../input.ts'
+import type { Amounts, ClusterInput, ClusterState, Machine, Unit } from '../model.ts'
 import { type CheckedOptions, checkMachine, checkOptions, checkUnitData, rankOnlyOf } from '../options.ts'
 import type { Policy } from '../policy.ts'
 import { matchesMetadata, missingApiMetadata } from './api-metadata.ts'
@@ -89,10 +90,11 @@ export type PlanViolation = {
  * @throws SchedulerError for an invalid amount or option, and if a filter of the caller fails
  */
 export function checkPlan<UnitData = unknown, MachineData = unknown>(
-  state: ClusterState<UnitData, MachineData>,
+  given: ClusterInput<UnitData, MachineData>,
   tasks: readonly EngineTask[],
   options?: Policy | PlannerOptions<UnitData, MachineData>,
 ): readonly PlanViolation[] {
+  const state = readState(given)
   const rules = checkOptions(options)
   const after = applyTasks(state, tasks)
   const { misfits, overtakings } = checkArrivals(state, tasks, after, rules)
@@ -206,10 +208,10 @@ function checkTasks(state: ClusterState, tasks: readonly EngineTask[]): readonly
  * @throws SchedulerError as `checkPlan` does
  */
 export function checkPlacement<UnitData = unknown, MachineData = unknown>(
-  state: ClusterState<UnitData, MachineData>,
+  state: ClusterInput<UnitData, MachineData>,
   options?: Policy | PlannerOptions<UnitData, MachineData>,
 ): readonly PlanViolation[] {
-  return findViolations(state, checkOptions(options), () => true)
+  return findViolations(readState(state), checkOptions(options), () => true)
 }
 
 /** A machine whose units need more of a resource than it has. */

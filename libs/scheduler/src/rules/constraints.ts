@@ -2,8 +2,9 @@
  * Derives the constraints that depend on more than a unit's own text: homes, moves, and the hold on a draining machine.
  * Each of them applies to all companions of a unit: the units that are tied to it by `MachineOf=`, in either direction.
  */
-import { compareUtf8, SetMultimap } from '@cluster/prelude'
+import { argumentRules, compareUtf8, SetMultimap } from '@cluster/prelude'
 import { parseFleetName } from '@cluster/unit-file/internal'
+import { check, checkUnits } from '../input.ts'
 import type { Machine, Unit, UnitConstraints, UnitMove } from '../model.ts'
 import { type DataFacts, findInheritedData } from './data-homes.ts'
 
@@ -124,6 +125,8 @@ function withoutSeparated(held: Set<Unit>, units: Units): ReadonlySet<Unit> {
  * result to the planner, and call this again after each change. The given units are not modified.
  */
 export function withConstraints<Given extends Unit>(units: readonly Given[], facts: PlacementFacts): readonly Given[] {
+  checkUnits('units', units)
+  check.members('facts', facts, { homes: argumentRules.having('a Map from unit to machine', 'get') })
   const derived = deriveConstraints(new Map(units.map((unit) => [unit.name, unit])), facts)
   if (derived.size === 0) return units
   return units.map((unit) => (derived.has(unit.name) ? { ...unit, constraints: derived.get(unit.name) } : unit))

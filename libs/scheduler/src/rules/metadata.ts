@@ -1,5 +1,5 @@
 /** Matches machine metadata against `MachineMetadata=`, and finds mistakes in a machine's metadata. */
-import type { FleetRequirements } from '@cluster/unit-file'
+import type { FleetRequirements } from '@cluster/unit-file/internal'
 import type { Machine } from '../model.ts'
 
 /** A required key of which the machine has none of the allowed values; `found` is absent when it lacks the key. */

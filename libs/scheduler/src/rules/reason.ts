@@ -1,5 +1,8 @@
 /** The engine's tasks and their reasons. Reasons that fleet has are worded exactly as it logs them (docs/rules/fleet.md §5.3, §5.4, §6.3). */
+
 import { goQuote } from '@cluster/go-text'
+import { type ArgumentRule, argumentRules } from '@cluster/prelude'
+import { check } from '../input.ts'
 import { reachedLimitText } from './max-per.ts'
 import { shortageText } from './resources.ts'
 import type { PlacementVerdict } from './verdict.ts'
@@ -38,8 +41,16 @@ const launched: TaskReason = { kind: 'pending', targetState: 'launched' }
 export const scheduleReason = (targetState: string): TaskReason =>
   targetState === 'launched' ? launched : { kind: 'pending', targetState }
 
+const hasKind = argumentRules.having('', 'kind')
+const isTask = argumentRules.having('', 'reason')
+const reasonRule: ArgumentRule = {
+  expected: 'the reason of a task',
+  test: (value) => hasKind.test(value) && !isTask.test(value),
+}
+
 /** The reason of a task as the engine logs it. */
 export function describeTaskReason(reason: TaskReason): string {
+  check.argument('reason', reason, reasonRule)
   switch (reason.kind) {
     case 'unable':
       return describeInability(reason.unit, reason.machine, reason.verdict)

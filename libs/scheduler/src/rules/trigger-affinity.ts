@@ -4,7 +4,7 @@
  */
 
 import { SetMultimap } from '@cluster/prelude'
-import { triggeredUnitName, type UnitOption } from '@cluster/unit-file'
+import { triggeredUnitName, type UnitOption } from '@cluster/unit-file/internal'
 import type { Unit } from '../model.ts'
 
 /** A unit with its parsed options. */

@@ -1,5 +1,5 @@
 /** Units that cannot start on an ordinary machine, with the diagnosis that is expected for each. */
-import type { UnitFailureKind } from '@cluster/unit-file'
+import type { UnitFailureKind } from '@cluster/unit-file/internal'
 
 /** A unit that fails to start, with the diagnosis that is expected for it. */
 export type FailingUnitFixture = {

@@ -1,7 +1,8 @@
 /** The state of the fake systemd's machine, and the lifecycle of its units: jobs, starts, stops and exits. */
 
 import type { Clock } from '@cluster/prelude'
-import type { FleetSettings, UnitEvaluation } from '@cluster/unit-file'
+import type { UnitEvaluation } from '@cluster/unit-file'
+import type { FleetSettings } from '@cluster/unit-file/internal'
 import {
   countStart,
   createFencer,

@@ -1,13 +1,15 @@
 /** The `UnitManager` of the fake systemd. */
 import { createHandle } from '@cluster/prelude'
+import { evaluateUnit } from '@cluster/unit-file'
 import {
-  evaluateUnit,
+  automaticPortRange,
   type FleetSettings,
+  isInAutomaticPortRange,
   placeholderSpecifierContext,
+  readAtMostOneFromText,
   readFleetSettings,
   readOptionsOrEmpty,
-} from '@cluster/unit-file'
-import { automaticPortRange, isInAutomaticPortRange, readAtMostOneFromText } from '@cluster/unit-file/internal'
+} from '@cluster/unit-file/internal'
 import {
   hasEnded,
   type LoadableUnit,

@@ -1,5 +1,7 @@
 /** Validates a unit for the cluster. fleetctl, fleetd and lint share this code, so they always agree. */
+
 import { err, ok, type Result } from '@cluster/prelude'
+import { checkFileList, checkString } from '../arguments.ts'
 import { parseUnitFile } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { checkRequirements } from './check-requirements.ts'
@@ -26,8 +28,11 @@ export type CheckedUnit = ParsedFleetUnit & { readonly warnings: readonly UnitPr
  * @param files the main file, then its drop-ins in the order in which they apply
  * @returns the merged unit with warnings, or the first error
  */
-export const checkUnit = (name: string, files: readonly UnitFileText[]): Result<CheckedUnit, UnitProblem> =>
-  checkFiles(name, files, (options) => checkRequirements(name, options))
+export function checkUnit(name: string, files: readonly UnitFileText[]): Result<CheckedUnit, UnitProblem> {
+  checkString('name', name)
+  checkFileList(files)
+  return checkFiles(name, files, (options) => checkRequirements(name, options))
+}
 
 /** Like `checkUnit`, for a unit outside an application: it also refuses the keys that need `fleetctl apply`. */
 export const checkStandaloneUnit = (name: string, files: readonly UnitFileText[]): Result<CheckedUnit, UnitProblem> =>

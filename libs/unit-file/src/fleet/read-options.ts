@@ -41,7 +41,7 @@ export function readOptions(
 }
 
 /** The options of a unit file in their order, as fleet parses them. A text that cannot be parsed has none. */
-export const readOptionsOrEmpty = (text: string): readonly UnitOption[] => valueOr(readOptions(text), [])
+export const readOptionsOrEmpty = (text: string | Uint8Array): readonly UnitOption[] => valueOr(readOptions(text), [])
 
 /** A part of a unit file that makes the cluster reject the unit. */
 export type UnparsableBlock = OverlongLineBlock | InvalidLineBlock

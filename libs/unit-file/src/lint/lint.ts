@@ -3,7 +3,8 @@
  * docs/rules/unit-lint.md; catalogue.ts has the list.
  */
 
-import { groupBy } from '@cluster/prelude'
+import { argumentRules, groupBy } from '@cluster/prelude'
+import { check as checker, checkFile, checkFileList } from '../arguments.ts'
 import { compareBytes, encodeText } from '../syntax/byte-text.ts'
 import { applicationRules } from './application-rules.ts'
 import { lintCatalogue } from './catalogue.ts'
@@ -50,8 +51,10 @@ const topics: readonly LintRules[] = [
  * Lints one file in isolation and returns the findings by position. Checks that need other units, or a drop-in's main
  * file, are skipped.
  */
-export const lintUnit = (file: LintFile, context: LintTargetFacts = {}): readonly LintFinding[] =>
-  reportOn([parseLintedFile(file)], context, { together: false, findingsMax: Infinity }).findings
+export function lintUnit(file: LintFile, context: LintTargetFacts = {}): readonly LintFinding[] {
+  checkFile('file', file)
+  return reportOn([parseLintedFile(file)], context, { together: false, findingsMax: Infinity }).findings
+}
 
 /**
  * Lints several files and returns the findings by file and position. Each unit is checked with its drop-ins applied,
@@ -61,8 +64,10 @@ export const lintUnit = (file: LintFile, context: LintTargetFacts = {}): readonl
  *
  * @param files units and drop-ins; if two units have the same name, references resolve to the first
  */
-export const lintUnits = (files: readonly LintFile[], context: LintTargetFacts = {}): readonly LintFinding[] =>
-  reportOn(files.map(parseLintedFile), context, { together: true, findingsMax: Infinity }).findings
+export function lintUnits(files: readonly LintFile[], context: LintTargetFacts = {}): readonly LintFinding[] {
+  checkFileList(files)
+  return reportOn(files.map(parseLintedFile), context, { together: true, findingsMax: Infinity }).findings
+}
 
 /** Limits on what lint reads and reports. The defaults suit a service that accepts untrusted files. */
 export type LintLimits = {
@@ -88,6 +93,8 @@ export function lintReport(
   context: LintTargetFacts = {},
   limits: LintLimits = {},
 ): LintReport {
+  checkFileList(files)
+  checker.argument('limits', limits, argumentRules.object)
   const { findingsMax = 200, sizeBytesMax = 4 * 1024 * 1024, linesMax = 20_000 } = limits
   const tooLarge = files.flatMap((file): OmittedFindings[] => {
     const why = whyTooLarge(file, sizeBytesMax, linesMax)
@@ -114,6 +121,9 @@ function reportOn(
   context: LintTargetFacts,
   { together, findingsMax }: { readonly together: boolean; readonly findingsMax: number },
 ): LintReport {
+  const { optional, positive, function: callback } = argumentRules
+  const facts = { systemdVersion: optional(positive), unitExists: optional(callback), isExecutable: optional(callback) }
+  checker.members('context', context, facts)
   const collector = createFindingCollector(findingsMax)
   const collect = (path: string, complaints: Iterable<RuleFinding>): void => {
     if (collector.isFull(path)) return
@@ -190,10 +200,22 @@ const fixesMax = 10_000
  * @param isWanted selects the findings to fix; default: all
  */
 export function fixUnit(
+  file: LintFile & { readonly text: string },
+  context?: LintTargetFacts,
+  isWanted?: (finding: LintFinding) => boolean,
+): { readonly text: string; readonly fixed: readonly LintFinding[] }
+/** The same for a file whose content may be bytes. */
+export function fixUnit(
+  file: LintFile,
+  context?: LintTargetFacts,
+  isWanted?: (finding: LintFinding) => boolean,
+): { readonly text: LintFile['text']; readonly fixed: readonly LintFinding[] }
+export function fixUnit(
   file: LintFile,
   context?: LintTargetFacts,
   isWanted?: (finding: LintFinding) => boolean,
 ): { readonly text: LintFile['text']; readonly fixed: readonly LintFinding[] } {
+  checkFile('file', file)
   const { files, fixed } = fixUnits([file], context, isWanted)
   return { text: files[0]?.text ?? file.text, fixed }
 }
@@ -208,6 +230,7 @@ export function fixUnits(
   context: LintTargetFacts = {},
   isWanted: (finding: LintFinding) => boolean = () => true,
 ): FixedFiles {
+  checker.argument('isWanted', isWanted, argumentRules.function)
   let current = files
   const fixed: LintFinding[] = []
   for (let round = 0; round < roundsMax; round += 1) {

@@ -1,4 +1,6 @@
 /** Findings as a log in SARIF 2.1.0 (OASIS), which code hosts and editors show beside the lines. */
+import { argumentRules } from '@cluster/prelude'
+import { check, checkArray } from '../arguments.ts'
 import { lintCatalogue, quadletCatalogue } from './catalogue.ts'
 import type { OmittedFindings } from './collector.ts'
 import type { LintFinding, LintRange } from './finding.ts'
@@ -12,31 +14,37 @@ export type SarifTool = { readonly name: string; readonly version: string }
  *
  * @param omissions the omissions of a report; each becomes a notification of the run
  */
-export const sarifLog = (
+export function sarifLog(
   findings: readonly LintFinding[],
   tool: SarifTool,
   omissions: readonly OmittedFindings[] = [],
-) => ({
-  $schema: 'https://json.schemastore.org/sarif-2.1.0.json',
-  version: '2.1.0',
-  runs: [
-    {
-      tool: {
-        driver: {
-          ...tool,
-          rules: rules.map(({ id, title, severity }) => ({
-            id,
-            shortDescription: { text: title },
-            defaultConfiguration: { level: levels[severity] },
-          })),
+) {
+  const { arrayOf, having, string } = argumentRules
+  check.argument('findings', findings, arrayOf(having('a finding of lint', 'id', 'path', 'range')))
+  check.members('tool', tool, { name: string, version: string })
+  checkArray('omissions', omissions, 'the omissions of lintReport()')
+  return {
+    $schema: 'https://json.schemastore.org/sarif-2.1.0.json',
+    version: '2.1.0',
+    runs: [
+      {
+        tool: {
+          driver: {
+            ...tool,
+            rules: rules.map(({ id, title, severity }) => ({
+              id,
+              shortDescription: { text: title },
+              defaultConfiguration: { level: levels[severity] },
+            })),
+          },
         },
+        columnKind: 'utf16CodeUnits',
+        results: findings.map(resultOf),
+        ...(omissions.length === 0 ? {} : { invocations: [invocationOf(omissions)] }),
       },
-      columnKind: 'utf16CodeUnits',
-      results: findings.map(resultOf),
-      ...(omissions.length === 0 ? {} : { invocations: [invocationOf(omissions)] }),
-    },
-  ],
-})
+    ],
+  }
+}
 
 const invocationOf = (omissions: readonly OmittedFindings[]) => ({
   executionSuccessful: true,

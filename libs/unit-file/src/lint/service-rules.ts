@@ -1,7 +1,7 @@
 /** Lint rules for the consistency of a unit's settings: UF040, UF041, UF060 to UF071, UF100 to UF104. */
 
 import { isFleetSettingKey } from '../fleet/settings.ts'
-import { escapePath } from '../names/escape.ts'
+import { tryEscapePath } from '../names/escape.ts'
 import { knownOption } from '../syntax/known-options.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { evaluateUnit } from '../systemd/evaluate-unit.ts'
@@ -85,7 +85,7 @@ function verdictOn(unit: LintedUnit, refusal: BadUnitSettingKind): Verdict {
     case 'other-path': {
       const key = type === 'swap' ? 'What' : 'Where'
       const path = effectiveValue(unit, typeSpecificSectionName(type), key) ?? ''
-      const escaped = escapePath(path)
+      const escaped = tryEscapePath(path)
       const newName = escaped.ok ? `${escaped.value}.${type}` : 'its escaped path (systemd-escape --path)'
       const message = `${key}=${path} is not the path that the name ${name} stands for`
       return ['UF103', ['Where', 'What'], message, `rename the unit to ${newName}`]

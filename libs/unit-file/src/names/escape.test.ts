@@ -3,25 +3,25 @@ import { describe, expect, it } from 'vitest'
 import { byteLength } from '../syntax/byte-text.ts'
 import {
   escapeName,
-  escapePath,
   goEscapeName,
   goEscapePath,
   goUnescapeName,
   goUnescapePath,
   pathEscapeProblem,
-  unescapeName,
-  unescapePath,
+  tryEscapePath,
+  tryUnescapeName,
+  tryUnescapePath,
 } from './escape.ts'
 
 const text = fc.string({ unit: 'binary' })
 const unitText = text.filter((value) => !value.includes('\0'))
 
-describe('escapeName and unescapeName', () => {
+describe('escapeName and tryUnescapeName', () => {
   it('round-trip every text without zero bytes, raw bytes included', () => {
     const raw = fc.string({ unit: fc.constantFrom('a', '-', '/', '.', '\\', '\udc80', '\udcff', 'é') })
     fc.assert(
       fc.property(fc.oneof(unitText, raw), (value) => {
-        expect(unescapeName(escapeName(value))).toEqual({ ok: true, value })
+        expect(tryUnescapeName(escapeName(value))).toEqual({ ok: true, value })
       }),
     )
   })
@@ -30,22 +30,23 @@ describe('escapeName and unescapeName', () => {
     fc.assert(fc.property(text, (value) => /^[A-Za-z0-9:_.\\-]*$/.test(escapeName(value))))
   })
 
-  it('end the text at a zero byte', () => expect(unescapeName('a\\x00b')).toEqual({ ok: true, value: 'a' }))
+  it('end the text at a zero byte', () => expect(tryUnescapeName('a\\x00b')).toEqual({ ok: true, value: 'a' }))
 
   it.each(['\\', 'a\\x2', '\\X41', '\\xg0', '\\n'])('refuse %j', (escaped) => {
-    expect(unescapeName(escaped)).toMatchObject({ ok: false, error: { kind: 'bad-escape' } })
+    expect(tryUnescapeName(escaped)).toMatchObject({ ok: false, error: { kind: 'bad-escape' } })
   })
 
   it('never throw', () => {
     fc.assert(
       fc.property(text, (value) => {
-        for (const change of [unescapeName, escapePath, unescapePath, goUnescapeName, goUnescapePath]) change(value)
+        for (const change of [tryUnescapeName, tryEscapePath, tryUnescapePath, goUnescapeName, goUnescapePath])
+          change(value)
       }),
     )
   })
 })
 
-describe('escapePath and unescapePath', () => {
+describe('tryEscapePath and tryUnescapePath', () => {
   it('round-trip clean absolute paths', () => {
     const part = unitText.filter(
       (value) => !value.includes('/') && !['', '.', '..'].includes(value) && byteLength(value) < 256,
@@ -53,8 +54,8 @@ describe('escapePath and unescapePath', () => {
     fc.assert(
       fc.property(fc.array(part, { maxLength: 5 }), (parts) => {
         const path = `/${parts.join('/')}`
-        const escaped = escapePath(path)
-        expect(escaped.ok && unescapePath(escaped.value)).toEqual({ ok: true, value: path })
+        const escaped = tryEscapePath(path)
+        expect(escaped.ok && tryUnescapePath(escaped.value)).toEqual({ ok: true, value: path })
       }),
     )
   })

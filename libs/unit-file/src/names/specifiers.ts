@@ -1,6 +1,7 @@
 /** systemd's `%` specifiers, as version 252 expands them when it loads a unit. docs/rules/unit-files.md §6. */
-import { err, ok, type Result } from '@cluster/prelude'
-import { type EscapeError, unescapeName, unescapePath } from './escape.ts'
+import { argumentRules, err, ok, type Result } from '@cluster/prelude'
+import { check, checkString } from '../arguments.ts'
+import { type EscapeError, tryUnescapeName, tryUnescapePath } from './escape.ts'
 import { parentPath } from './path-text.ts'
 import { parseUnitName, pathOfUnitName, type UnitNameParts } from './unit-name.ts'
 
@@ -86,7 +87,12 @@ export type SpecifierError = { readonly specifier: string; readonly message: str
  * @param values only the fields that the text needs. None has a default: a missing one is the error `missing-field`
  * @see systemd.unit(5), "Specifiers"
  */
-export const expandSpecifiers = (text: string, values: SpecifierValues): Expansion => expand(text, values, lookUps)
+export function expandSpecifiers(text: string, values: SpecifierValues): Result<string, SpecifierError> {
+  checkString('text', text)
+  check.argument('values', values, argumentRules.object)
+  if (values.unitName !== undefined) checkString('values.unitName', values.unitName)
+  return expand(text, values, lookUps)
+}
 
 /** Protects a text from the expansion of specifiers. */
 export const escapeSpecifiers = (text: string): string => text.replaceAll('%', '%%')
@@ -169,12 +175,12 @@ const lookUps = /* @__PURE__ */ ((): LookUps => ({
   n: fromName(({ name }) => name),
   N: fromName(({ stem }) => stem),
   p: fromName(({ prefix }) => prefix),
-  P: fromName(({ prefix }) => unescapeName(prefix)),
+  P: fromName(({ prefix }) => tryUnescapeName(prefix)),
   i: fromName(({ instance }) => instance),
-  I: fromName(({ instance }) => unescapeName(instance)),
+  I: fromName(({ instance }) => tryUnescapeName(instance)),
   j: fromName(lastComponent),
-  J: fromName((unit) => unescapeName(lastComponent(unit))),
-  f: fromName((unit) => (unit.kind === 'instance' ? unescapePath(unit.instance) : pathOfUnitName(unit))),
+  J: fromName((unit) => tryUnescapeName(lastComponent(unit))),
+  f: fromName((unit) => (unit.kind === 'instance' ? tryUnescapePath(unit.instance) : pathOfUnitName(unit))),
   c: fromName(({ name }) => `/${name}`),
   r: () => ok(''),
   R: () => ok(''),

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  instantiate,
   isLoadableName,
   mangleUnitName,
   parentSliceOf,
   parseUnitName,
   templateOf,
+  tryInstantiate,
   type UnitNameParts,
 } from './unit-name.ts'
 
@@ -55,7 +55,7 @@ describe('parseUnitName', () => {
 
 describe('templates', () => {
   it('give instances, and instances give their template', () => {
-    expect(instantiate('web@.service', '1')).toBe('web@1.service')
+    expect(tryInstantiate('web@.service', '1')).toBe('web@1.service')
     expect(templateOf('web@1@2.service')).toBe('web@.service')
     expect(templateOf('web.service')).toBeUndefined()
   })
@@ -65,7 +65,9 @@ describe('templates', () => {
     ['web@.service', '', 'empty'],
     ['web@.service', 'a/b', 'bad-character'],
     [`${'a'.repeat(246)}@.service`, '1', 'too-long'],
-  ])('refuse %s with instance %j: %s', (template, instance) => expect(instantiate(template, instance)).toBeUndefined())
+  ])('refuse %s with instance %j: %s', (template, instance) =>
+    expect(tryInstantiate(template, instance)).toBeUndefined(),
+  )
 
   it.each([
     ['a@.service', false],

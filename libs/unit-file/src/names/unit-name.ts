@@ -1,9 +1,11 @@
 /** Parses and validates systemd unit names: `prefix[@instance].type`. docs/rules/unit-files.md §5. */
 
 import { type Brand, err, ok, type Result, valueOr } from '@cluster/prelude'
+import { checkString } from '../arguments.ts'
+import { UnitFileError } from '../errors.ts'
 import { byteLength } from '../syntax/byte-text.ts'
 import { wordSet } from '../syntax/words.ts'
-import { type EscapeError, escapeBytes, escapePath, unescapePath } from './escape.ts'
+import { type EscapeError, escapeBytes, tryEscapePath, tryUnescapePath } from './escape.ts'
 import { hashLongUnitName, isHashedName } from './hashed-name.ts'
 import { simplifyPath } from './path-text.ts'
 
@@ -54,6 +56,7 @@ export const instantiableTypes = wordSet('service socket target timer path')
 
 /** The parts of a valid unit name, or the first rule that it breaks. */
 export function parseUnitName(input: string): Result<UnitNameParts, UnitNameError> {
+  checkString('name', input)
   const dot = input.lastIndexOf('.')
   const type = unitTypes.find((known) => known === input.slice(dot + 1))
   if (type === undefined || !isUnitName(input)) return err(unitNameError(input) ?? unknownType(input))
@@ -103,7 +106,7 @@ export const isLoadableName = ({ kind, type }: UnitNameParts): boolean =>
 /** The absolute path that is encoded in the prefix of a unit name. */
 export function pathOfUnitName({ name, prefix }: UnitNameParts): Result<string, EscapeError> {
   if (isHashedName(name)) return err({ kind: 'hashed', message: `“${name}” holds a hash in place of a path` })
-  return unescapePath(prefix)
+  return tryUnescapePath(prefix)
 }
 
 /** The slice that contains a slice. Undefined for the root slice and for any name that is not a valid slice. */
@@ -150,10 +153,31 @@ const isValidGlob = (text: string): boolean => isGlob(text) && text.search(forbi
 
 /** The device or mount unit for a path. Undefined if the path cannot be escaped; it is then mangled like other text. */
 function nameOfPath(path: string): string | undefined {
-  const escaped = escapePath(path)
+  const escaped = tryEscapePath(path)
   if (!escaped.ok) return undefined
   const name = `${escaped.value}.${/^\/(dev|sys)\/./s.test(path) ? 'device' : 'mount'}`
   return name.length > unitNameBytesMax ? hashLongUnitName(name) : name
+}
+
+/**
+ * The name of an instance of a template: `db@.service` and `shop` give `db@shop.service`.
+ *
+ * @param instance already escaped, see `escapeName`
+ * @throws UnitFileError `unit-file/bad-name` if `template` is no template, or the result is no valid name
+ */
+export function instantiate(template: string, instance: string): string {
+  checkString('template', template)
+  checkString('instance', instance)
+  const name = tryInstantiate(template, instance)
+  if (name !== undefined) return name
+  const [message, hint] =
+    unitNameParts(template)?.kind === 'template'
+      ? [
+          `“${instance}” is no valid instance of ${template}`,
+          'give a short text that is not empty, escaped with escapeName()',
+        ]
+      : [`“${template}” is no template`, 'write it with @ and its type: db@.service']
+  throw new UnitFileError('unit-file/bad-name', message, { hint })
 }
 
 /**
@@ -162,7 +186,7 @@ function nameOfPath(path: string): string | undefined {
  *
  * @param instance already escaped, see `escapeName`
  */
-export function instantiate(template: string, instance: string): UnitName | undefined {
+export function tryInstantiate(template: string, instance: string): UnitName | undefined {
   const parts = unitNameParts(template)
   if (parts?.kind !== 'template' || instance === '') return undefined
   return unitNameParts(`${parts.prefix}@${instance}.${parts.type}`)?.name
@@ -170,7 +194,7 @@ export function instantiate(template: string, instance: string): UnitName | unde
 
 /** `a@.service` and `b@x.service` give `a@x.service`. Returns `template` unchanged if it cannot be instantiated. */
 export const withInstanceFrom = (template: string, name: string): string =>
-  instantiate(template, unitNameParts(name)?.instance ?? '') ?? template
+  tryInstantiate(template, unitNameParts(name)?.instance ?? '') ?? template
 
 /** The template name: `a@.service` for both `a@b.service` and `a@.service`. Undefined for a plain or invalid name. */
 export function templateOf(name: string): UnitName | undefined {

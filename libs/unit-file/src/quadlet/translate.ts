@@ -1,13 +1,25 @@
 /** A set of Quadlet files → services. Rules: docs/rules/quadlet.md §1, §2, §6, §8. */
 
-import { ensureSection, findSection, readSections, renameSection, renderSections, type Section } from './sections.ts'
-import { quadletTypesByExtension } from './quadlet-types.ts'
-import { addError, addProblem, addSetting, addWarning, assignmentsSinceReset, type Quadlet, type QuadletType, serviceSectionValue, splitAssignmentWords, type TranslateOptions } from './quadlet.ts'
-import { isError, type QuadletErrorKind, type QuadletProblem } from './problem.ts'
-import { serviceName } from './names.ts'
-import { warnOfNewerKeys, warnOfRootlessLines } from './machine-warnings.ts'
+import { argumentRules, assert, getOrCreate, groupBy, nearestWord } from '@cluster/prelude'
+import { check, checkFileList } from '../arguments.ts'
 import { parseUnitName } from '../names/unit-name.ts'
-import { assert, getOrCreate, groupBy, nearestWord } from '@cluster/prelude'
+import { warnOfNewerKeys, warnOfRootlessLines } from './machine-warnings.ts'
+import { serviceName } from './names.ts'
+import { isError, type QuadletErrorKind, type QuadletProblem } from './problem.ts'
+import {
+  addError,
+  addProblem,
+  addSetting,
+  addWarning,
+  assignmentsSinceReset,
+  type Quadlet,
+  type QuadletType,
+  serviceSectionValue,
+  splitAssignmentWords,
+  type TranslateOptions,
+} from './quadlet.ts'
+import { quadletTypesByExtension } from './quadlet-types.ts'
+import { ensureSection, findSection, readSections, renameSection, renderSections, type Section } from './sections.ts'
 
 /** A Quadlet file or drop-in. */
 export type QuadletFile = {
@@ -50,6 +62,8 @@ const unitTypeOf = (path: string): QuadletType | undefined => {
  * podman's host-specific additions are left out: `SourcePath=` and the dependency on `network-online.target`.
  */
 export function translateQuadlet(files: readonly QuadletFile[], options: TranslateOptions = {}): TranslationResult {
+  checkFileList(files, argumentRules.string)
+  check.argument('options', options, argumentRules.object)
   const units = new Map<string, Quadlet>()
   const problems: QuadletProblem[] = []
   const dropIns = groupDropIns(files)

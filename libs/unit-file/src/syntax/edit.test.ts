@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { UnitFileError } from '../errors.ts'
 import { escapeLiteralValue } from '../values/literal-value.ts'
-import { addValue, removeValue, setValue } from './edit.ts'
+import { addValue, getValue, removeValue, setValue } from './edit.ts'
 import { parseUnitFile, renderUnitFile, type UnitFile } from './source.ts'
 
 const set = (source: string, section: string, key: string, value: string): string =>
@@ -178,4 +178,15 @@ describe('of any file', () => {
       }),
     )
   })
+})
+
+it('getValue gives the last assignment as it is written', () => {
+  const file = parseUnitFile('[Service]\nUser=a\nUser="%i"\n[Unit]\nUser=c\n')
+  expect([getValue(file, 'Service', 'User'), getValue(file, 'Service', 'Nice')]).toEqual(['"%i"', undefined])
+})
+
+it.each(['a\u00a0', 'a\\\\'])('an edit keeps the end of the value %j', (value) => {
+  for (const text of ['', '[Unit]\n', '[Unit]\nDescription=b\n']) {
+    expect(getValue(setValue(parseUnitFile(text), 'Unit', 'Description', value), 'Unit', 'Description')).toBe(value)
+  }
 })

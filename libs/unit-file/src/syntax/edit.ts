@@ -2,7 +2,8 @@
  * Edits a unit file's source text: only the affected lines change, and everything else is preserved byte for byte.
  * systemd reads the result as the old file plus exactly that change. Rules: docs/rules/unit-files.md §13.
  */
-import { groupBy } from '@cluster/prelude'
+import { argumentRules, groupBy } from '@cluster/prelude'
+import { check, checkParsedFile, checkString } from '../arguments.ts'
 import { UnitFileError, type UnitFileErrorCode } from '../errors.ts'
 import { byteLength } from './byte-text.ts'
 import { knownOption } from './known-options.ts'
@@ -16,6 +17,15 @@ import {
 } from './source.ts'
 
 /**
+ * The value of the last assignment to a key, as it is written, with continuation lines joined; `undefined` if there is
+ * none. `evaluateUnit` gives the effective values, with quotes and specifiers undone and lists merged.
+ */
+export function getValue(file: UnitFile, section: string, key: string): string | undefined {
+  checkPlace(file, section, key)
+  return valueAt(file, indexesOf(file, section, key).at(-1) ?? -1)
+}
+
+/**
  * Returns the file with `value` as the effective value of a key.
  *
  * For a single-valued key, the last assignment is changed. For a list, the first assignment after the last reset is
@@ -23,10 +33,11 @@ import {
  * section goes at the end, but before `[Install]` and trailing `X-` sections. Comments inside a continued value move
  * above it.
  *
- * @throws UnitFileError if the value would not parse back: a line break, surrounding spaces, a key with “=” …
+ * @param value as it is to be written; `escapeLiteralValue` and `renderCommandLine` make one of arbitrary text
+ * @throws UnitFileError `unit-file/bad-section`, `bad-key` or `bad-value` if the line would not parse back: a line break, surrounding spaces, a key with “=” …
  */
 export function setValue(file: UnitFile, section: string, key: string, value: string): UnitFile {
-  const assignment = checked({ section, key, value })
+  const assignment = checked(file, { section, key, value })
   const all = indexesOf(file, section, key)
   if (all.length === 0) return insertIntoSection(file, assignment)
   if (!isList(section, key)) return withBlocks(file, new Map([[all.at(-1) ?? -1, replaced(value)]]))
@@ -42,7 +53,7 @@ export function setValue(file: UnitFile, section: string, key: string, value: st
  * @throws UnitFileError as {@link setValue} does
  */
 export function addValue(file: UnitFile, section: string, key: string, value: string): UnitFile {
-  const assignment = checked({ section, key, value })
+  const assignment = checked(file, { section, key, value })
   const last = indexesOf(file, section, key).at(-1)
   return last === undefined ? insertIntoSection(file, assignment) : insertAfter(file, last, assignment)
 }
@@ -52,15 +63,28 @@ export function addValue(file: UnitFile, section: string, key: string, value: st
  * stay; adjacent runs of blank lines are merged.
  */
 export function removeValue(file: UnitFile, section: string, key: string, value?: string): UnitFile {
+  checkPlace(file, section, key)
+  if (value !== undefined) checkString('value', value)
   const found = indexesOf(file, section, key).filter((index) => value === undefined || valueAt(file, index) === value)
   return found.length === 0 ? file : withBlocks(file, new Map(found.map((index) => [index, removed])))
+}
+
+function checkPlace(file: UnitFile, section: string, key: string): void {
+  checkParsedFile(file)
+  checkString('section', section)
+  checkString('key', key)
 }
 
 type Assignment = { readonly section: string; readonly key: string; readonly value: string }
 
 /** Returns the assignment, or throws if it would not parse back unchanged. */
-function checked(assignment: Assignment): Assignment {
+function checked(file: UnitFile, assignment: Assignment): Assignment {
   const { section, key, value } = assignment
+  checkPlace(file, section, key)
+  check.argument('value', value, {
+    ...argumentRules.string,
+    expected: 'a string; renderCommandLine() makes one of words',
+  })
   if (section === '' || /[\0-\x1f"'\\\]\x7f\ud800-\udfff]/u.test(section)) {
     refuse('unit-file/bad-section', `“${section}” is not the name of a section`, 'write a name such as Service')
   }

@@ -2,6 +2,7 @@
  * A lossless parser that splits a unit file into blocks of physical lines. Both the editing functions and the
  * evaluation use it. Lines are split and joined as in systemd 252. Rules: docs/rules/unit-files.md §1.1, §1.2, §13.
  */
+import { check, checkParsedFile, contentRule } from '../arguments.ts'
 import { byteLength, decodeBytes } from './byte-text.ts'
 
 /** A line and its terminator: LF, CR, NUL or a combination such as CRLF; `''` for an unterminated last line. */
@@ -71,6 +72,7 @@ const byteOrderMark = '\ufeff'
  * @param text bytes, or text in which U+DC80…U+DCFF stand for bytes that are not UTF-8
  */
 export function parseUnitFile(text: string | Uint8Array): UnitFile {
+  check.argument('text', text, contentRule)
   const lines = splitLines(typeof text === 'string' ? text : decodeBytes(text))
   const blocks: UnitFileBlock[] = []
   let section: string | undefined
@@ -104,6 +106,7 @@ export function parseUnitFile(text: string | Uint8Array): UnitFile {
 
 /** The text of a unit file, exactly as it was read. */
 export function renderUnitFile(file: UnitFile): string {
+  checkParsedFile(file)
   let text = ''
   for (const block of file.blocks) for (const line of block.lines) text += line.text + line.end
   return text

@@ -1,7 +1,7 @@
 /** Finds a unit's drop-ins and `.wants/` symlinks, in systemd's order. docs/rules/unit-files.md §7.3, §7.4. */
 
 import { baseName } from '../names/path-text.ts'
-import { instantiate, parseUnitName, templateOf, unitNameParts, unitTypes } from '../names/unit-name.ts'
+import { parseUnitName, templateOf, tryInstantiate, unitNameParts, unitTypes } from '../names/unit-name.ts'
 import { compareBytes } from '../syntax/byte-text.ts'
 import type { UnitMessage } from '../values/unit-message.ts'
 import type { UnitSearchPath } from './unit-search-path.ts'
@@ -42,7 +42,7 @@ export function findDependencyLinks(
       if (!isValidDependencySymlink(name, baseName(node.target), instance !== '')) {
         warn(`dependency dropin ${link} target ${node.target} has different name`)
       }
-      const dependency = entry.value.kind === 'template' ? instantiate(name, instance || prefix) : name
+      const dependency = entry.value.kind === 'template' ? tryInstantiate(name, instance || prefix) : name
       if (dependency !== undefined) units.add(dependency)
     }
   }

@@ -2,7 +2,8 @@
  * Evaluates a unit's files as systemd 252 does: the effective settings, the journal messages, and whether the unit
  * loads. The caller chooses the files and their order (load-unit.ts). Rules: docs/rules/unit-files.md §1.4, §4.4.
  */
-import { assert, getOrCreate } from '@cluster/prelude'
+import { argumentRules, assert, getOrCreate } from '@cluster/prelude'
+import { check, contentRule } from '../arguments.ts'
 import { UnitFileError } from '../errors.ts'
 import {
   createSpecifierExpander,
@@ -74,7 +75,10 @@ export type UnitEvaluation = {
 }
 
 /** Merges a unit's main file and drop-ins into one equivalent unit file. */
-export const renderMergedUnitFile = ({ options }: UnitEvaluation): string => renderOptions(options)
+export function renderMergedUnitFile(unit: UnitEvaluation): string {
+  check.argument('unit', unit, argumentRules.having('the result of evaluateUnit()', 'options'))
+  return renderOptions(unit.options)
+}
 
 /** Options for `evaluateUnit`. */
 export type EvaluateOptions = {
@@ -82,8 +86,8 @@ export type EvaluateOptions = {
   readonly unitName?: string | undefined
   /** Drop-ins in application order: texts, or files with a path for messages. An error aborts only that drop-in. */
   readonly dropIns?: readonly (string | SystemdFile)[] | undefined
-  /** The values of specifiers such as `%H`. Default: {@link placeholderSpecifierContext}. */
-  readonly specifiers?: SpecifierContext | undefined
+  /** The values of specifiers: `{ hostName: 'm1' }`. The others are those of a placeholder, whose `%H` is `machine`. */
+  readonly specifiers?: Partial<SpecifierContext> | undefined
   /** Above 252, values that are new up to this version are accepted, and appear as their closest equivalent in 252. */
   readonly systemdVersion?: number | undefined
 }
@@ -94,7 +98,16 @@ export type EvaluateOptions = {
  * @throws UnitFileError `unit-file/bad-name`
  */
 export function evaluateUnit(text: string | Uint8Array, options: EvaluateOptions = {}): UnitEvaluation {
-  const { unitName = `unit.${typeOfText(text)}`, dropIns = [], specifiers = placeholderSpecifierContext } = options
+  const { optional, string, object, arrayOf, either, having, positive } = argumentRules
+  check.argument('text', text, contentRule)
+  check.options('options', options, {
+    unitName: optional(string),
+    dropIns: optional(arrayOf(either(string, having('{ path, text }', 'text')))),
+    specifiers: optional(object),
+    systemdVersion: optional(positive),
+  })
+  const { unitName = `unit.${typeOfText(text)}`, dropIns = [] } = options
+  const specifiers = { ...placeholderSpecifierContext, ...options.specifiers }
   const name = parseUnitName(unitName)
   if (!name.ok) {
     throw new UnitFileError('unit-file/bad-name', name.error.message, { hint: 'write it with its type: web.service' })

@@ -4,9 +4,9 @@ import { err, getOrCreate, ok, type Result } from '@cluster/prelude'
 import { baseName } from '../names/path-text.ts'
 import {
   instantiableTypes,
-  instantiate,
   parseUnitName,
   templateOf,
+  tryInstantiate,
   type UnitNameParts,
   withInstanceFrom,
 } from '../names/unit-name.ts'
@@ -136,5 +136,5 @@ export function findUnit({ targets, aliases }: UnitFileIndex, unit: UnitNamePart
 function mainNameOf(file: string, name: string): string | undefined {
   const unit = parseUnitName(name)
   if (!unit.ok || unit.value.kind !== 'instance' || templateOf(file) !== file) return file
-  return instantiate(file, unit.value.instance)
+  return tryInstantiate(file, unit.value.instance)
 }

@@ -3,7 +3,8 @@
  * evaluates them. docs/rules/unit-files.md §5 (aliases), §7.
  */
 
-import { err, ok, type Result } from '@cluster/prelude'
+import { argumentRules, err, ok, type Result } from '@cluster/prelude'
+import { check, checkString } from '../arguments.ts'
 import { placeholderSpecifierContext, type SpecifierContext } from '../names/specifiers.ts'
 import { isLoadableName, parentSliceOf, parseUnitName, type UnitNameError, unitNameParts } from '../names/unit-name.ts'
 import { compareBytes } from '../syntax/byte-text.ts'
@@ -18,7 +19,7 @@ import { isMask, type UnitTree } from './unit-tree.ts'
 /** Options for `loadUnit`. */
 export type LoadOptions = {
   /** The machine, for specifiers; `fragmentPath` is filled in by the loader. */
-  readonly specifiers?: SpecifierContext | undefined
+  readonly specifiers?: Partial<SpecifierContext> | undefined
   /** Default: the system manager's search path. */
   readonly searchPath?: UnitSearchPath | undefined
   /** `indexUnitFiles(tree, searchPath)`, for callers that load many units of one tree. */
@@ -55,7 +56,11 @@ export type LoadError = UnitNameError | { readonly kind: 'template' | 'no-instan
  * @param name a full unit name; refused if it is invalid, a template, or an instance of a type without instances
  */
 export function loadUnit(tree: UnitTree, name: string, options: LoadOptions = {}): Result<LoadedUnit, LoadError> {
-  const { specifiers: given = placeholderSpecifierContext, searchPath = systemSearchPath } = options
+  check.argument('tree', tree, argumentRules.having('the result of createUnitTree()', 'look'))
+  checkString('name', name)
+  check.argument('options', options, argumentRules.object)
+  const { searchPath = systemSearchPath } = options
+  const given = { ...placeholderSpecifierContext, ...options.specifiers }
   const files = options.files ?? indexUnitFiles(tree, searchPath)
   const parsed = parseUnitName(name)
   if (!parsed.ok) return parsed

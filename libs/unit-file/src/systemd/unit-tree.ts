@@ -1,4 +1,6 @@
 /** An in-memory file tree with symlinks, standing in for a machine's unit directories. */
+import { argumentRules } from '@cluster/prelude'
+import { check, checkArray, contentRule } from '../arguments.ts'
 import { baseName, parentPath, simplifyPath } from '../names/path-text.ts'
 import { compareBytes } from '../syntax/byte-text.ts'
 
@@ -39,6 +41,12 @@ const linkHopsMax = 40
  * An entry below a file turns that file into a directory.
  */
 export function createUnitTree(entries: readonly UnitTreeEntry[]): UnitTree {
+  checkArray('entries', entries, '{ path, content } or { path, link }')
+  for (const [index, entry] of entries.entries()) {
+    const { string } = argumentRules
+    check.members(`entries[${index}]`, entry, { path: string })
+    check.members(`entries[${index}]`, entry, 'link' in entry ? { link: string } : { content: contentRule })
+  }
   const nodes = new Map<string, MutableNode>()
   const put = (path: string, node: MutableNode): void => {
     nodes.set(path, node)

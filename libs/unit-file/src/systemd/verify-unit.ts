@@ -3,7 +3,7 @@
  * docs/rules/unit-files.md §4.4.
  */
 import { valueOr } from '@cluster/prelude'
-import { escapePath } from '../names/escape.ts'
+import { tryEscapePath } from '../names/escape.ts'
 import { simplifyPath } from '../names/path-text.ts'
 import { isSliceName, pathOfUnitName, type UnitNameParts, type UnitType } from '../names/unit-name.ts'
 import { parseBoolean, parseUnsigned } from '../values/scalars.ts'
@@ -164,7 +164,7 @@ const listensAboveParent = (settings: Settings): boolean =>
 function mountRefusal(parts: UnitNameParts, settings: Settings): BadUnitSettingKind | undefined {
   const path = pathOf(parts, settings) ?? ''
   if (parts.type === 'automount' && path === '/') return 'automounts-root'
-  if (valueOr(escapePath(path), undefined) !== parts.stem) return 'other-path'
+  if (valueOr(tryEscapePath(path), undefined) !== parts.stem) return 'other-path'
   if (parts.type !== 'mount') return undefined
   if (!settings.has('Mount.What')) return 'no-source'
   return hasKillModeUnfitForPam(settings, 'Mount') ? 'pam-kill-mode' : undefined

@@ -23,7 +23,7 @@ import { programProblem } from './exec-line.ts'
  * @see systemd.service(5), "Command lines"
  */
 export function renderCommandLine(words: readonly string[]): string {
-  checkArray(words, 'words', "write ['/usr/bin/program', 'argument']")
+  checkArray('words', words, 'strings: the program, then its arguments')
   for (const [index, word] of words.entries()) checkLiteral(word, `words[${index}]`)
   const [program = ''] = words
   checkProgram(program)
@@ -50,7 +50,7 @@ const quoteLiteral = (word: string): string => quoteWord(escapeExpansions(word))
 
 /** @throws UnitFileError unless this is a text that a process can receive */
 export function checkLiteral(text: string, name: string): void {
-  checkString(text, name)
+  checkString(name, text)
   if (text.includes('\0')) refuse(`${name} has a zero byte, which systemd cannot pass on`, encodingHint)
   if (/\p{Cs}/u.test(text)) refuse(`${name} has a lone surrogate, which is not UTF-8`, encodingHint)
 }

@@ -1,4 +1,6 @@
 /** Variable expansion in command arguments, and environment files, as in systemd (docs/rules/unit-files.md §4.2). */
+import { argumentRules } from '@cluster/prelude'
+import { check } from '../arguments.ts'
 import { decodeBytes, isValidUtf8 } from '../syntax/byte-text.ts'
 import { stripWhitespace } from '../syntax/source.ts'
 import { splitWords, variableSplitSyntax } from '../syntax/words.ts'
@@ -41,9 +43,17 @@ export function mergeEnvironments(...environments: readonly Environment[]): Envi
   return new Map(environments.flatMap((environment) => [...environment]))
 }
 
-/** A command's arguments with variables expanded, unless it has the `:` prefix. */
-export const expandCommandArguments = (command: ExecCommand, environment: Environment): readonly string[] =>
-  command.flags.includes('no-env-expand') ? command.argv : expandArguments(command.argv, environment)
+/**
+ * The argv that the process of a command gets: `${NAME}`, `$NAME` and `$$` are expanded, unless it has the `:` prefix.
+ *
+ * @param command an entry of `UnitEvaluation.commands`
+ * @param environment the variables of the process; any other one is empty
+ */
+export function expandCommandArguments(command: ExecCommand, environment: Environment = new Map()): readonly string[] {
+  check.argument('command', command, argumentRules.having('a command of evaluateUnit()', 'argv', 'flags'))
+  check.argument('environment', environment, argumentRules.having('a Map', 'get'))
+  return command.flags.includes('no-env-expand') ? command.argv : expandArguments(command.argv, environment)
+}
 
 /**
  * Expands environment variables in arguments, not recursively. A whole-word `$NAME` is split into words, `${NAME}` is

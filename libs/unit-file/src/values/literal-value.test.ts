@@ -32,7 +32,7 @@ function readBack(section: string, key: string, text: string): readonly string[]
 const freeTextKeys = [...knownOptions].flatMap(([section, options]) =>
   [...options].flatMap(([key, { type }]) => {
     const isFree = (start: string) => readBack(section, key, `${start}qz`)?.join() === `${start}qz`
-    const start = type === 'command' ? undefined : ['', '/', 'A=', 'id:', 'https://', 'file:/'].find(isFree)
+    const start = type === 'command' ? undefined : ['id:/', '', '/', 'A=', 'https://', 'file:/'].find(isFree)
     return start === undefined ? [] : [{ section, key, start }]
   }),
 )

@@ -18,8 +18,8 @@ import { checkLiteral, escapeArgument, hideFromApply } from './command-line.ts'
  *   `Description=`; `unit-file/bad-key` if the text may need escapes and systemd 252 has no such key in that section
  */
 export function escapeLiteralValue(section: string, key: string, text: string): string {
-  checkString(section, 'section')
-  checkString(key, 'key')
+  checkString('section', section)
+  checkString('key', key)
   checkLiteral(text, 'text')
   const option = knownOption(section, key)
   if (option?.type === 'command') return escapeArgument(text)
@@ -92,6 +92,7 @@ const syntaxWithoutEscape: Readonly<Partial<Record<OptionType, RegExp>>> = {
   'relative directories': /[:\\]/,
   'id:path': /^[^:]*?\\/,
   'id:text': /^[^:]*?[%"\\]/,
+  interfaces: /[\s"'\\]/,
   'unit names': /[\s"']/,
   'mount options': /[\s"'\\]/,
   images: /[\s:"'\\]|^-/,

@@ -2,7 +2,7 @@
 
 import { err } from '@cluster/prelude'
 import type { SpecifierExpander } from '../names/specifiers.ts'
-import { instantiate, parseUnitName, unitNameParts, unitTypes } from '../names/unit-name.ts'
+import { parseUnitName, tryInstantiate, unitNameParts, unitTypes } from '../names/unit-name.ts'
 import { unquotedKeepEscapesSyntax, unquotedWordSyntax } from '../syntax/words.ts'
 import {
   acceptedValue,
@@ -25,7 +25,7 @@ function resolveDependency(unitName: string, name: string): string | undefined {
   const parts = unitNameParts(name)
   if (parts?.kind !== 'template') return parts?.name
   const own = unitNameParts(unitName)
-  return own && instantiate(name, own.instance || own.prefix)
+  return own && tryInstantiate(name, own.instance || own.prefix)
 }
 
 const checkDependency = (name: string, { unitName }: ValueInput): TextOrFinding =>

@@ -1,16 +1,16 @@
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { lintExamples } from '@cluster/testing/support/lint-examples'
 import { expect } from 'vitest'
+import { lintUnit, parseUnitFile, renderUnitFile } from '../../src/index.ts'
 import {
+  checkRequirements,
   encodeText,
   hashOptions,
   lintCatalogue,
-  lintUnit,
-  parseUnitFile,
+  readOptions,
+  readRequirements,
   renderOptions,
-  renderUnitFile,
-} from '../../src/index.ts'
-import { checkRequirements, readOptions, readRequirements } from '../../src/internal.ts'
+} from '../../src/internal.ts'
 
 const latin1 = (text: string | Uint8Array): string =>
   Buffer.from(typeof text === 'string' ? encodeText(text) : text).toString('latin1')

@@ -1,7 +1,7 @@
 /** The keys of `[X-Fleet]`, and the lint rules. */
 import { lintExamples } from '@cluster/testing/support/lint-examples'
-import { type LintFile, lintCatalogue } from '@cluster/unit-file'
-import { fleetKeys, fleetSettingKeys, quadletCatalogue } from '@cluster/unit-file/internal'
+import type { LintFile } from '@cluster/unit-file'
+import { fleetKeys, fleetSettingKeys, lintCatalogue, quadletCatalogue } from '@cluster/unit-file/internal'
 import { blocks, cellsOf, code, escapeText, fence, type Page } from '../page.ts'
 import type { Repository } from '../repository.ts'
 

@@ -1,7 +1,7 @@
 /** The steps of a cloud-config in the form of the recordings, and the files that they leave. */
 import type { ProvisioningStep } from '@cluster/cloud-config'
 import { goQuote } from '@cluster/go-text'
-import { encodeText } from '@cluster/unit-file'
+import { encodeText } from '@cluster/unit-file/internal'
 import { objectsIn, type RecordedCase } from '../recorded-cases.ts'
 
 /** Whether the unit is one of the four services that coreos-cloudinit tries to unmask in every run. */

@@ -10,7 +10,7 @@ import {
   planCloudConfig,
   type TargetMachineFacts,
 } from '@cluster/cloud-config'
-import { encodeText } from '@cluster/unit-file'
+import { encodeText } from '@cluster/unit-file/internal'
 import { differences } from '../differences.ts'
 import { longTextIn, objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import { changedFiles, isCoreosService, machineFiles, recordedSteps } from '../replay/cloud-config-steps.ts'

@@ -1,6 +1,7 @@
 /** Real unit files: each must round-trip byte for byte, and its option count and hash must match fleet's. */
-import { encodeText, hashOptions, parseUnitFile, renderUnitFile } from '@cluster/unit-file'
-import { readOptions } from '@cluster/unit-file/internal'
+
+import { parseUnitFile, renderUnitFile } from '@cluster/unit-file'
+import { encodeText, hashOptions, readOptions } from '@cluster/unit-file/internal'
 import { differences } from '../differences.ts'
 import { isJsonObject, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
 import { sha256 } from '../recorded-units.ts'

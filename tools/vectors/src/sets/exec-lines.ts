@@ -1,8 +1,7 @@
 /** Recorded from systemd 252: a command line → commands or the verdict, and what the started process gets. */
-import { type ExecCommand, evaluateUnit } from '@cluster/unit-file'
+import { type ExecCommand, evaluateUnit, expandCommandArguments } from '@cluster/unit-file'
 import {
   createSpecifierExpander,
-  expandCommandArguments,
   mergeEnvironments,
   parseEnvAssignments,
   parseEnvironmentFile,

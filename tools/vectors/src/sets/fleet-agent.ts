@@ -2,14 +2,15 @@
  * fleet's agent: one machine → the units it should have → its tasks. Planned with `fleetPolicy`; the results
  * must match exactly.
  */
+
+import { fleetPolicy } from '@cluster/scheduler'
 import {
   computeTargetUnits,
-  fleetPolicy,
   type LocalMachine,
   type MachineTask,
   planMachine,
   type TargetUnit,
-} from '@cluster/scheduler'
+} from '@cluster/scheduler/internal'
 import { differences } from '../differences.ts'
 import { currentUnits, machineOf, unitOf } from '../fleet-units.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'

@@ -6,12 +6,12 @@ import {
   applyTasks,
   type ClusterState,
   checkPlacement,
-  computeTargetUnits,
   describeTaskReason,
   type EngineTask,
   fleetPolicy,
   planCluster,
 } from '@cluster/scheduler'
+import { computeTargetUnits } from '@cluster/scheduler/internal'
 import { differences } from '../differences.ts'
 import { machineOf, stringFieldsOf, unitOf } from '../fleet-units.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'

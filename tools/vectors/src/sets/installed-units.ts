@@ -1,5 +1,7 @@
 /** Real unit files without recorded answers: every file must render byte for byte as it was read. */
-import { encodeText, parseUnitFile, renderUnitFile } from '@cluster/unit-file'
+
+import { parseUnitFile, renderUnitFile } from '@cluster/unit-file'
+import { encodeText } from '@cluster/unit-file/internal'
 import type { Difference, VectorSet } from '../vector-set.ts'
 
 /** Stands in for the set `corpus` where that is not at hand. */

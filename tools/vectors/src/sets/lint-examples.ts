@@ -1,5 +1,6 @@
 /** An example unit for each of our lint rules, with the output of `systemd-analyze verify` from systemd 252. */
-import { type LintFile, type LintTargetFacts, lintCatalogue, lintUnits } from '@cluster/unit-file'
+import { type LintFile, type LintTargetFacts, lintUnits } from '@cluster/unit-file'
+import { lintCatalogue } from '@cluster/unit-file/internal'
 import { differences } from '../differences.ts'
 import { objectIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import { caseText } from '../recorded-units.ts'

@@ -1,5 +1,7 @@
 /** Recorded from podman 5.8's generator: a root with Quadlet files → the services it writes, and what it refuses. */
-import { type QuadletErrorKind, type QuadletFile, type QuadletProblem, translateQuadlet } from '@cluster/unit-file'
+
+import { type QuadletFile, type QuadletProblem, translateQuadlet } from '@cluster/unit-file'
+import type { QuadletErrorKind } from '@cluster/unit-file/internal'
 import { differences } from '../differences.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'

@@ -1,5 +1,5 @@
 /** Recorded from systemd 252: unit, text and machine → the text with specifiers expanded. */
-import type { SpecifierContext } from '@cluster/unit-file'
+import type { SpecifierContext } from '@cluster/unit-file/internal'
 import { createSpecifierExpander } from '@cluster/unit-file/internal'
 import { differences } from '../differences.ts'
 import { objectIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'

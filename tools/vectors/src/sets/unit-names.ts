@@ -1,24 +1,21 @@
 /** Recorded from systemd 252 and go-systemd: validity and parts of names, escaping, unescaping, mangling. */
 import type { Result } from '@cluster/prelude'
-import {
-  encodeText,
-  escapeName,
-  escapePath,
-  mangleUnitName,
-  parseUnitName,
-  unescapeName,
-  unescapePath,
-} from '@cluster/unit-file'
+import { escapeName, parseUnitName } from '@cluster/unit-file'
 import {
   createSpecifierExpander,
+  encodeText,
   goEscapeName,
   goEscapePath,
   goUnescapeName,
   goUnescapePath,
   hasFleetUnitType,
   isLoadableName,
+  mangleUnitName,
   parseFleetName,
   pathEscapeProblem,
+  tryEscapePath,
+  tryUnescapeName,
+  tryUnescapePath,
 } from '@cluster/unit-file/internal'
 import { differences } from '../differences.ts'
 import { longTextIn, type RecordedCase, recordedFiles } from '../recorded-cases.ts'
@@ -102,7 +99,7 @@ const noMachine = toSpecifierContext(
 )
 
 function escapeCase(text: string): RecordedCase {
-  const path = escapePath(text)
+  const path = tryEscapePath(text)
   return {
     escape: escapeName(text),
     pathEscape: nullIfRefused(path),
@@ -122,7 +119,7 @@ function pathMessage(remark: ReturnType<typeof pathEscapeProblem>, isEscaped: bo
 }
 
 function unescapeCase(text: string): RecordedCase {
-  const [unescaped, path] = [unescapeName(text), unescapePath(text)]
+  const [unescaped, path] = [tryUnescapeName(text), tryUnescapePath(text)]
   return {
     unescape: unescaped.ok ? recordedText(unescaped.value) : null,
     pathUnescape: path.ok ? recordedText(path.value) : null,

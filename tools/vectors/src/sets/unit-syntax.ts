@@ -1,15 +1,14 @@
 /** Recorded from systemd 252 and fleet 1.0: a unit's text → the unit as systemd loads it, and as fleet reads it. */
+
+import { evaluateUnit, parseUnitFile, renderUnitFile, type UnitEvaluation } from '@cluster/unit-file'
 import {
+  decodeBytes,
   encodeText,
-  evaluateUnit,
   hashOptions,
-  parseUnitFile,
+  readOptions,
   renderOptions,
-  renderUnitFile,
   type UnitCondition,
-  type UnitEvaluation,
-} from '@cluster/unit-file'
-import { decodeBytes, readOptions } from '@cluster/unit-file/internal'
+} from '@cluster/unit-file/internal'
 import { differences } from '../differences.ts'
 import { isJsonObject, objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import {

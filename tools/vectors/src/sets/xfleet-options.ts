@@ -1,12 +1,14 @@
 /** Recorded from fleet 1.0's Go packages: one name and one unit text → everything that fleet reads from them. */
-import { hashOptions, renderOptions, type UnitOption } from '@cluster/unit-file'
 import {
   checkFleetOptions,
   checkFleetUnitName,
+  hashOptions,
   parseFleetName,
   rawXFleetValues,
   readOptions,
   readRequirements,
+  renderOptions,
+  type UnitOption,
   unrecognizedFleetKeyMessage,
   unrecognizedFleetKeys,
 } from '@cluster/unit-file/internal'

@@ -4,7 +4,7 @@
  */
 import { createKeyspace, createRegistry, defaultPrefix, engineVersion } from '@cluster/fleet'
 import type { AgentUnitReport } from '@cluster/fleet-api'
-import { hashOptions, readOptionsOrEmpty, type UnitFailureKind } from '@cluster/unit-file'
+import { hashOptions, readOptionsOrEmpty, type UnitFailureKind } from '@cluster/unit-file/internal'
 import { service } from './shop.ts'
 import { capacityOf, type Host, type HostSpec, machineIdOf, type World } from './world.ts'
 

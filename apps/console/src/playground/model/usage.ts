@@ -1,7 +1,7 @@
 /** What the programs of the playground use: a share of what they have reserved, which swings with time. */
 
 import type { FakeSystemd } from '@cluster/testing/internal'
-import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
+import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import type { MachineUsage, UnitUsage } from '@cluster/unit-manager'
 
 const mebibyte = 2 ** 20

@@ -10,8 +10,7 @@ import {
   wayWithData,
 } from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
-import { classifyUnitChange } from '@cluster/unit-file/internal'
+import { classifyUnitChange, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { predictAction, questionsOfAction } from '../action-prediction.ts'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'

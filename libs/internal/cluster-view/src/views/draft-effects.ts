@@ -10,8 +10,13 @@ import {
   unprotectedText,
 } from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout'
-import { readOptionsOrEmpty, type UnitOption } from '@cluster/unit-file'
-import { checkStandaloneUnit, classifyUnitChange, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
+import {
+  checkStandaloneUnit,
+  classifyUnitChange,
+  readOptionsOrEmpty,
+  type UnitOption,
+  withDefaultServiceSuffix,
+} from '@cluster/unit-file/internal'
 import { scenarioOf } from '../action-prediction.ts'
 import type { Cluster } from '../cluster.ts'
 import { note, toEffect } from '../prediction.ts'

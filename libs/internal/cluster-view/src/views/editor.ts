@@ -3,8 +3,15 @@
 import type { ApplicationStatus } from '@cluster/fleet-api'
 import { isTemplate, pluralize, quadletSuffix, readSourceChange, shellQuoted } from '@cluster/fleet-ops/internal'
 import { groupOf, isResolvedByApply } from '@cluster/rollout'
-import { hashOptions, type LintFinding, lintUnit, parseUnitFile, renderOptions } from '@cluster/unit-file'
-import { checkStandaloneUnit, checkUnitName, readOptions, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
+import { type LintFinding, lintUnit, parseUnitFile } from '@cluster/unit-file'
+import {
+  checkStandaloneUnit,
+  checkUnitName,
+  hashOptions,
+  readOptions,
+  renderOptions,
+  withDefaultServiceSuffix,
+} from '@cluster/unit-file/internal'
 import { applyPatch, createTwoFilesPatch, structuredPatch } from 'diff'
 import type { Cluster } from '../cluster.ts'
 import { submitCommand } from '../describe-action.ts'

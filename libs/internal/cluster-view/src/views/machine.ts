@@ -13,8 +13,7 @@ import {
   renderQuestions,
   shellQuoted,
 } from '@cluster/fleet-ops/internal'
-import { readFleetSettings } from '@cluster/unit-file'
-import { expandFleetSpecifiers } from '@cluster/unit-file/internal'
+import { expandFleetSpecifiers, readFleetSettings } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
 import { amountText, toGauges } from '../gauge.ts'
 import { rebootText } from '../reboot-text.ts'

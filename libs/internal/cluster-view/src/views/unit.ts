@@ -15,8 +15,14 @@ import {
   shellQuoted,
   storedUnitSource,
 } from '@cluster/fleet-ops/internal'
-import { hashOptions, triggeredUnitName } from '@cluster/unit-file'
-import { expandFleetSpecifiers, parseFleetName, shortHash, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
+import {
+  expandFleetSpecifiers,
+  hashOptions,
+  parseFleetName,
+  shortHash,
+  triggeredUnitName,
+  withDefaultServiceSuffix,
+} from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
 import { reportedReason, type ShownUnit, type Status, severityRank } from '../status.ts'
 import { countOf, formatCount, sentence, shortUnitName } from '../text.ts'

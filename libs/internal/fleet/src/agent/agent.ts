@@ -8,7 +8,8 @@
  */
 
 import { createTrigger } from '@cluster/prelude'
-import { type MachineTargetUnits, type Policy, planMachine, type TargetUnit } from '@cluster/scheduler'
+import type { Policy } from '@cluster/scheduler'
+import { type MachineTargetUnits, planMachine, type TargetUnit } from '@cluster/scheduler/internal'
 import type { NameMirror } from '../name-mirror.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'

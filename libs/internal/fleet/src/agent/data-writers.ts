@@ -2,7 +2,7 @@
 import type { UnitFailureReason } from '@cluster/fleet-api'
 import { isPathWithin } from '@cluster/prelude'
 import { dataOverlaps } from '@cluster/scheduler/internal'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import { findDataKeys } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'

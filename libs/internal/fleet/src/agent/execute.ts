@@ -5,7 +5,7 @@
  */
 
 import type { Clock } from '@cluster/prelude'
-import type { MachineTask } from '@cluster/scheduler'
+import type { MachineTask } from '@cluster/scheduler/internal'
 import type { LoadableUnit, UnitManager } from '@cluster/unit-manager'
 import { forEachLimited } from '../for-each-limited.ts'
 import { withTimeLimit } from '../time-limit.ts'

@@ -5,7 +5,7 @@
  * @see docs/decisions/002-stopping-the-daemon-keeps-its-units.md
  */
 import { createTrigger } from '@cluster/prelude'
-import { readFleetSettings } from '@cluster/unit-file'
+import { readFleetSettings } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { AtMostOneClaims } from './claims.ts'
 import type { AgentContext } from './context.ts'

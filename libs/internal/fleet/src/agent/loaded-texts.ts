@@ -2,7 +2,7 @@
  * The texts of the units that this machine has. The registry has only the text that a unit should have, but what an
  * update needs depends on the text that the unit has now. A load overwrites that text, so the checkpoint keeps it.
  */
-import { readFleetSettings, readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
+import { readFleetSettings, readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file/internal'
 import type { UnitManager, UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { Checkpointer } from './checkpoint.ts'

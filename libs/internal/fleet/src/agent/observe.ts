@@ -1,7 +1,7 @@
 /** The first phase of a round: turns what systemd and the registry show into events for each unit's state machine. */
 
 import type { Random } from '@cluster/prelude'
-import type { TargetUnit } from '@cluster/scheduler'
+import type { TargetUnit } from '@cluster/scheduler/internal'
 import { isActiveOrActivating, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { isCommandTimePlausible, isTakenCommandPlausible } from '../registry/stored-value.ts'

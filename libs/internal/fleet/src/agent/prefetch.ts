@@ -5,7 +5,7 @@
 import type { AgentUnitReport, UnitFailureReason } from '@cluster/fleet-api'
 import { isKvError } from '@cluster/kv'
 import { type Clock, describeError, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
-import { isLoginSecret, readFleetSettings, type UnitOption } from '@cluster/unit-file'
+import { isLoginSecret, readFleetSettings, type UnitOption } from '@cluster/unit-file/internal'
 import {
   type ContainerImage,
   classifyActiveState,

@@ -2,7 +2,7 @@
 
 import type { AgentUnitReport, UnitFailureReason, UnitStartResult } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude'
-import { hashOptions, type UnitOption } from '@cluster/unit-file'
+import { hashOptions, type UnitOption } from '@cluster/unit-file/internal'
 import { diagnose, explainContainerError, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'

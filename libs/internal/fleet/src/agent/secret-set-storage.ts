@@ -1,7 +1,6 @@
 /** Where a machine keeps the values of secrets. */
 
-import { isLoginSecret } from '@cluster/unit-file'
-import { loginDirectorySuffix, registryOfLogin } from '@cluster/unit-file/internal'
+import { isLoginSecret, loginDirectorySuffix, registryOfLogin } from '@cluster/unit-file/internal'
 import { blob as base64 } from '../registry/application-codecs.ts'
 
 export type SecretValues = ReadonlyMap<string, Uint8Array>

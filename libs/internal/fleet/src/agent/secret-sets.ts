@@ -1,8 +1,12 @@
 /** Brings the secrets of units from their grants into this machine's memory, and removes them when their units have left. */
 import type { Clock } from '@cluster/prelude'
 import { createKeyedSerialQueue, getOrCreate, groupBy } from '@cluster/prelude'
-import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
-import { loginDirectorySuffix, secretSetsDirectory } from '@cluster/unit-file/internal'
+import {
+  loginDirectorySuffix,
+  readFleetSettings,
+  secretSetsDirectory,
+  type UnitOption,
+} from '@cluster/unit-file/internal'
 import { FleetError } from '../errors.ts'
 import type { FleetEvents } from '../events.ts'
 import type { CheckpointStorage } from './checkpoint.ts'

@@ -3,7 +3,7 @@
  * result is not enough: the start job of a `Type=simple` service is `done` as soon as the process is forked. Pure.
  */
 import { type UnitFailureReason, type UnitStartResult, unitStatusOf } from '@cluster/fleet-api'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import { classifyActiveState, hasEnded } from '@cluster/unit-manager'
 import type { UnitState } from '../registry/codec.ts'
 

@@ -3,7 +3,7 @@
  * results into each unit's state machine.
  */
 
-import type { TargetUnit } from '@cluster/scheduler'
+import type { TargetUnit } from '@cluster/scheduler/internal'
 import { diagnoseError } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
 import type { LocalMachineIdentity } from '../controller.ts'

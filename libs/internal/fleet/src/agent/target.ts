@@ -1,13 +1,13 @@
 /** Converts the registry's view and systemd's state into the input of `planMachine`. Pure. */
 
+import type { Policy } from '@cluster/scheduler'
 import {
   type AgentUnitState,
+  belongsOn,
   type CurrentAgentUnit,
   computeTargetUnits,
   type MachineTargetUnits,
-  type Policy,
-} from '@cluster/scheduler'
-import { belongsOn } from '@cluster/scheduler/internal'
+} from '@cluster/scheduler/internal'
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 import type { LocalMachineIdentity } from '../controller.ts'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'

@@ -1,7 +1,6 @@
 /** Reads dependencies and triggers from unit files, so the agent can predict what a start or stop affects. Pure. */
 
-import { triggeredUnitName, type UnitOption } from '@cluster/unit-file'
-import { listedUnits } from '@cluster/unit-file/internal'
+import { listedUnits, triggeredUnitName, type UnitOption } from '@cluster/unit-file/internal'
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 
 const typeOf = (name: string): string => name.slice(name.lastIndexOf('.') + 1)

@@ -1,4 +1,4 @@
-import type { UnitFailureKind } from '@cluster/unit-file'
+import type { UnitFailureKind } from '@cluster/unit-file/internal'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createManagedUnits, summarizeUnit } from './managed-units.ts'

@@ -1,7 +1,7 @@
 /** The agent's side of an update: finds out what each changed text needs, and fetches that before the text is loaded. */
 import { isTransferring } from '@cluster/rollout'
-import type { TargetUnit } from '@cluster/scheduler'
-import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
+import type { TargetUnit } from '@cluster/scheduler/internal'
+import { readFleetSettings, type UnitOption } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { FleetEvents } from '../events.ts'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'

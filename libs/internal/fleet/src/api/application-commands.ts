@@ -35,7 +35,7 @@ import {
   wantedRevision,
   withGivenSecrets,
 } from '@cluster/rollout'
-import { isLoginSecret, readOptionsOrEmpty } from '@cluster/unit-file'
+import { isLoginSecret, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ApplicationEntry } from '../registry/application-store.ts'
 import type { NamedBackupRecord } from '../registry/backup-records.ts'

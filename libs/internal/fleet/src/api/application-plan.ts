@@ -25,8 +25,7 @@ import {
   matchesMetadata,
   verdictText,
 } from '@cluster/scheduler/internal'
-import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
-import { findImpliedNeeds } from '@cluster/unit-file/internal'
+import { findImpliedNeeds, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { canPlace, planViewYielding } from '../leader/placement/placement-queries.ts'
 import {
   type ClusterView,

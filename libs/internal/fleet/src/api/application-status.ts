@@ -20,8 +20,7 @@ import {
   wantedRecord,
   wantedRevision,
 } from '@cluster/rollout'
-import { hashOptions, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
-import { parseFleetName } from '@cluster/unit-file/internal'
+import { hashOptions, parseFleetName, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { type ClusterView, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
 import { unitStatusOn } from '../registry/unit-statuses.ts'
 import { forEachYielding, runYielding, type YieldingComputation } from '../yielding.ts'

@@ -12,8 +12,8 @@ import {
   type RevisionGroup,
   revisionLimits,
 } from '@cluster/rollout'
-import { checkUnit, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
-import { parseFleetName } from '@cluster/unit-file/internal'
+import { checkUnit } from '@cluster/unit-file'
+import { parseFleetName, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { type BlobStore, fileSetsOf } from '../registry/blobs.ts'
 import type { RegistryUnit } from '../registry/cluster-view.ts'
 import type { YieldingComputation } from '../yielding.ts'

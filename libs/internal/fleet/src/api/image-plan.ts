@@ -18,8 +18,13 @@ import {
   withKeptGroups,
 } from '@cluster/rollout'
 import { readPlacementSettings } from '@cluster/scheduler/internal'
-import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
-import { mayRunContainers, readRequirements } from '@cluster/unit-file/internal'
+import {
+  mayRunContainers,
+  readOptionsOrEmpty,
+  readRequirements,
+  renderOptions,
+  type UnitOption,
+} from '@cluster/unit-file/internal'
 import { findImageTags, findRunTags, findUnitImages, providesOwnImages, withImageDigests } from '@cluster/unit-manager'
 import { type ClusterView, toSchedulerMachine } from '../registry/cluster-view.ts'
 

@@ -3,7 +3,7 @@
 import { clusterDomain } from '@cluster/dns'
 import { isClusterError } from '@cluster/prelude'
 import { describeRefusal, findNameConflict, groupOf, hasName, nameOfUnit, servesName } from '@cluster/rollout'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 

@@ -1,7 +1,6 @@
 /** `If-Match` and `If-None-Match` on a unit, an extension of fleet's API. Its entity tag is its hash. RFC 9110 §13.1. */
 import { getHeader, type HttpHeaders } from '@cluster/http'
-import { hashOptions } from '@cluster/unit-file'
-import { shortHash } from '@cluster/unit-file/internal'
+import { hashOptions, shortHash } from '@cluster/unit-file/internal'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 

@@ -6,8 +6,7 @@
  */
 import { describeError, err, ok, type Result } from '@cluster/prelude'
 import { missingApiMetadata } from '@cluster/scheduler/internal'
-import { loginSecretOf, registryOfImage } from '@cluster/unit-file'
-import { isContainerClient } from '@cluster/unit-file/internal'
+import { isContainerClient, loginSecretOf, registryOfImage } from '@cluster/unit-file/internal'
 import type { TagResolution } from '@cluster/unit-manager'
 import { installCommandOf, isImageTag, loginRemedy } from '@cluster/unit-manager'
 import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'

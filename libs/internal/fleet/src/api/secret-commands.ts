@@ -3,7 +3,7 @@
 import { secretBytesMax } from '@cluster/fleet-api'
 import { assert, err, ok } from '@cluster/prelude'
 import { backupSecretName } from '@cluster/rollout'
-import { isLoginSecret } from '@cluster/unit-file'
+import { isLoginSecret } from '@cluster/unit-file/internal'
 import { blob as base64 } from '../registry/application-codecs.ts'
 import { addVersions, deleteVersions, listVersions, stageVersions } from '../registry/secret-values.ts'
 import { effectiveVersions, nextVersion, secretsInUse } from '../secrets/versions.ts'

@@ -1,7 +1,7 @@
 /** Decides which changes of a running unit the API leaves to the leader, and stores the requests for their steps. */
 import { isExecuting } from '@cluster/fleet-api'
 import type { StepRequest } from '@cluster/rollout'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import { classifyUnitChange, readRequirements } from '@cluster/unit-file/internal'
 import { hasEnded } from '@cluster/unit-manager'
 import { type ClusterView, type RegistryUnit, unitCurrentState } from '../registry/cluster-view.ts'

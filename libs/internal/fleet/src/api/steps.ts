@@ -2,7 +2,7 @@
 import type { FleetSteps } from '@cluster/fleet-api'
 import { compareUtf8 } from '@cluster/prelude'
 import { describeStepCause, describeWait, instanceName, isTransferring, type StepCause } from '@cluster/rollout'
-import { readFleetSettings } from '@cluster/unit-file'
+import { readFleetSettings } from '@cluster/unit-file/internal'
 import { backupRecordOf } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { listDataCopies } from '../registry/data-copies.ts'

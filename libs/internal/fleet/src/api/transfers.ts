@@ -14,8 +14,7 @@ import {
   withFailedTransfer,
 } from '@cluster/rollout'
 import type { Policy } from '@cluster/scheduler'
-import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
-import { dataName } from '@cluster/unit-file/internal'
+import { dataName, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { nextCalendarTime } from '@cluster/unit-manager'
 import { backupSetOf, findTransferRival, homeOfSet } from '../leader/backups/backup-queries.ts'
 import { backupRecordOf, isBackupJob, type NamedBackupRecord } from '../registry/backup-records.ts'

@@ -1,4 +1,4 @@
-import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { describe, expect, it } from 'vitest'
 import { validateUnitContent } from './unit-request.ts'
 

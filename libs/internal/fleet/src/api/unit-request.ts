@@ -8,13 +8,16 @@ import type { HttpHeaders } from '@cluster/http'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import { isTargetState } from '@cluster/scheduler/internal'
-import { checkUnit, renderOptions, type UnitOption, type UnitParserDialect, type UnitProblem } from '@cluster/unit-file'
+import { checkUnit, type UnitProblem } from '@cluster/unit-file'
 import {
   checkUnitName,
   checkUnitSize,
   parseFleetName,
   readOptions,
+  renderOptions,
   renderUnitProblem,
+  type UnitOption,
+  type UnitParserDialect,
 } from '@cluster/unit-file/internal'
 import type { UnitContent } from '../registry/api-writes.ts'
 import { isJsonObject } from '../registry/stored-value.ts'

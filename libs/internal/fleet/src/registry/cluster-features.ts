@@ -3,7 +3,7 @@
  *
  * @see docs/releasing.md
  */
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 
 export type ClusterFeature = {
   /** The name in the JSON of a plan, and in the log. */

@@ -5,7 +5,7 @@
  *
  * @see docs/upgrading.md
  */
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import { type ClusterFeature, clusterFeatures } from './cluster-features.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { baseEngineVersion, type MachineRecord } from './codec.ts'

@@ -10,12 +10,12 @@ import {
   type ClusterState,
   fleetRankOnly,
   type Machine,
-  type Placement,
   type TargetState,
   type Unit,
   withConstraints,
 } from '@cluster/scheduler'
-import type { UnitOption } from '@cluster/unit-file'
+import type { Placement } from '@cluster/scheduler/internal'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import {
   type Cordon,
   decodeLease,

@@ -8,7 +8,7 @@ import type { AgentUnitReport, OneTimeUnitCommand, UnitFailureReason } from '@cl
 import { agentUnitReportSchema, encodeWire } from '@cluster/fleet-api'
 import { renderGoJson } from '@cluster/go-text'
 import { map, ok, type Result } from '@cluster/prelude'
-import type { BrakeReason } from '@cluster/scheduler'
+import type { BrakeReason } from '@cluster/scheduler/internal'
 import { checkUnitName } from '@cluster/unit-file/internal'
 import * as v from 'valibot'
 import { jsonCodec } from './application-codecs.ts'

@@ -2,7 +2,7 @@
 import { unitStatusOf } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude'
 import { groupOf, type NameInstance, nameOfUnit } from '@cluster/rollout'
-import { readFleetSettings } from '@cluster/unit-file'
+import { readFleetSettings } from '@cluster/unit-file/internal'
 import type { ClusterView, RegistryUnit } from './cluster-view.ts'
 import type { UnitState } from './codec.ts'
 import type { NameTable } from './name-store.ts'

@@ -5,7 +5,7 @@
 import type { Kv, KvEntry } from '@cluster/kv'
 import { createSerialQueue, getOrCreate } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
-import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
+import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { forEachYielding, runYielding } from '../yielding.ts'
 import { createAgentWrites } from './agent-writes.ts'
 import { createApiWrites } from './api-writes.ts'

@@ -1,7 +1,7 @@
 /** Gives `unitStatusOf` the facts of a view. Pure. */
 import { type UnitStatus, unitStatusOf } from '@cluster/fleet-api'
 import { getOrCreate, groupBy } from '@cluster/prelude'
-import { triggeredUnitName } from '@cluster/unit-file'
+import { triggeredUnitName } from '@cluster/unit-file/internal'
 import { type ClusterView, type RegistryUnit, unitCurrentState } from './cluster-view.ts'
 
 const triggersByUnits = new WeakMap<object, ReadonlyMap<string | undefined, readonly RegistryUnit[]>>()

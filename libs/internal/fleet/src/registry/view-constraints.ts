@@ -1,7 +1,7 @@
 /** Reads the scheduler's `PlacementFacts` from a view: homes, move steps, refusals, preferred machines, drains and spares. Pure. */
 import { groupOf } from '@cluster/rollout'
-import { type PlacementFacts, type Unit, unitFromText } from '@cluster/scheduler'
-import { differInLabels, matchesMetadata } from '@cluster/scheduler/internal'
+import type { PlacementFacts, Unit } from '@cluster/scheduler'
+import { differInLabels, matchesMetadata, unitFromStoredText } from '@cluster/scheduler/internal'
 import { isMachineLacking } from '@cluster/unit-file/internal'
 import type { Cordon, MachineObject } from './codec.ts'
 import {
@@ -53,7 +53,7 @@ function requiresNewLabels({ states, unitTexts }: ClusterView, unit: Unit): bool
   const loadedHash = requiresNone ? undefined : states.get(unit.name)?.get(unit.machine ?? '')?.hash
   if (!loadedHash || loadedHash === unit.hash) return false
   const loaded = unitTexts.get(loadedHash)
-  return loaded === undefined || differInLabels(unitFromText(unit.name, loaded.text), unit)
+  return loaded === undefined || differInLabels(unitFromStoredText(unit.name, loaded.text), unit)
 }
 
 /** A unit without a live machine avoids all but the preferred ones. A unit that has a machine never leaves it for that. */

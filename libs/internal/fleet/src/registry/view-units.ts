@@ -5,7 +5,7 @@
 import type { Key, KvEntry } from '@cluster/kv'
 import { err, excerpt, ok, type Result, SetMultimap } from '@cluster/prelude'
 import { createTriggerAffinity, isTargetState, readPlacementSettings } from '@cluster/scheduler/internal'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import {
   checkUnitName,
   hashProcessOptions,

@@ -2,7 +2,7 @@
 import { getOrCreate } from '@cluster/prelude'
 import type { StoredApplication } from '@cluster/rollout'
 import { activeRecords, revisionSecrets, secretsOfCause, wantedRevision } from '@cluster/rollout'
-import { readFleetSettings } from '@cluster/unit-file'
+import { readFleetSettings } from '@cluster/unit-file/internal'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { IndexedSecret, SecretVersion } from '../registry/secret-codecs.ts'
 

@@ -1,9 +1,9 @@
 /** Keeps a unit on the machines whose processor can run its shipped images and programs. */
 
 import { groupBy } from '@cluster/prelude'
-import { type Machine, unitFromText } from '@cluster/scheduler'
-import { architectureKey } from '@cluster/scheduler/internal'
-import { renderOptions } from '@cluster/unit-file'
+import type { Machine } from '@cluster/scheduler'
+import { architectureKey, unitFromStoredText } from '@cluster/scheduler/internal'
+import { renderOptions } from '@cluster/unit-file/internal'
 import { isEligibleMachine } from '../eligibility.ts'
 import { type Draft, withLines } from './draft.ts'
 import { streamOfContent } from './large-file.ts'
@@ -46,7 +46,7 @@ export function withArchitecture(draft: Draft, needs: readonly PlatformNeed[], c
   const isPublished = machines.length > 0 && machines.every(({ metadata }) => architectureKey in metadata)
   const [first] = needs
   if (first === undefined || !isPublished) return draft
-  const unit = unitFromText(draft.name, renderOptions(draft.options))
+  const unit = unitFromStoredText(draft.name, renderOptions(draft.options))
   if (unit.requirements.metadata.has(architectureKey)) return draft
   const allowed = machines.filter((each) => isEligibleMachine(unit, each))
   // If the unit's own lines leave no machine, the plan reports that.
@@ -94,7 +94,7 @@ export function findPrograms({ options }: Draft, root: string, tree: SourceTree)
 /** The needs of the programs of {@link findPrograms} without which the unit fails. */
 export function findProgramNeeds(draft: Draft, root: string, context: ArchitectureContext): readonly PlatformNeed[] {
   const isEmulated = () =>
-    unitFromText(draft.name, renderOptions(draft.options)).requirements.metadata.has(architectureKey)
+    unitFromStoredText(draft.name, renderOptions(draft.options)).requirements.metadata.has(architectureKey)
   return findPrograms(draft, root, context.tree).flatMap(({ path, entry, isOptional }) => {
     const head = new Uint8Array(20)
     if (isOptional || entry.sizeBytes < head.length) return []

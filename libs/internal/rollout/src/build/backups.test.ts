@@ -1,4 +1,4 @@
-import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { assert, expect, it } from 'vitest'
 import { readBackupSet } from '../data/backup-set.ts'
 import { buildRevision } from './build-revision.ts'

@@ -1,10 +1,11 @@
 /** Adds an ordinary timer and a oneshot for each set of companions with `Backup=`. See docs/backups.md. */
 import { groupBy } from '@cluster/prelude'
-import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import {
   findDataPlaces,
   parseCalendar,
   readBackupSettings,
+  readFleetSettings,
+  readOptionsOrEmpty,
   readRequirements,
   secretsPlaceholder,
 } from '@cluster/unit-file/internal'

@@ -1,8 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of unit files
 import { ok } from '@cluster/prelude'
 import { sampleSize } from '@cluster/testing/support/sample-size'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
-import { classifyUnitChange } from '@cluster/unit-file/internal'
+import { classifyUnitChange, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type FileSet, fileSetDirectory } from '../revision.ts'

@@ -1,24 +1,39 @@
 /** Turns a directory of unit files, Quadlet files and plain files into a revision. See docs/deploying.md. */
 
-import { type SourceTree } from './source-tree.ts'
-import { checkSecretNames, checkVariables, withCredentials } from './secrets.ts'
-import { findHiddenUnitDirectory, readUnits } from './read-units.ts'
-import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
-import { type PlacedDraft, placeDrafts } from './placement.ts'
-import { type LargeFile } from './large-file.ts'
-import { attachFiles } from './file-sets.ts'
-import { encodeRevision, sortedBy } from './encoding.ts'
-import { type Draft, isFleetKey, isInstantiated, withFirstCommands, withLines } from './draft.ts'
-import { withNeedDefaults, withUpdateDefaults } from './defaults.ts'
-import { createBlobCollector, isLargeSource } from './blob-collector.ts'
-import { withBackupUnits } from './backups.ts'
-import { type KnownMachine } from './architecture.ts'
-import { groupOf } from '../steps.ts'
-import { type Revision, type RevisionGroup, revisionLimits } from '../revision.ts'
+import { err, groupBy, ok, type Result } from '@cluster/prelude'
+import { checkUnit } from '@cluster/unit-file'
+import {
+  applicationKey,
+  type ClusterUnits,
+  findLoadOnlyUnits,
+  findSourceLine,
+  hasFleetKey,
+  hashOptions,
+  isError,
+  isResourceUnit,
+  parseFleetName,
+  placeOf,
+  readFleetSettings,
+  renderHostPathCommand,
+  renderOptions,
+  type UnitOption,
+} from '@cluster/unit-file/internal'
 import { homeUnitOf } from '../renames.ts'
-import { applicationKey, findLoadOnlyUnits, findSourceLine, hasFleetKey, isError, isResourceUnit, parseFleetName, placeOf, renderHostPathCommand, type ClusterUnits } from '@cluster/unit-file/internal'
-import { checkUnit, hashOptions, readFleetSettings, renderOptions, type UnitOption } from '@cluster/unit-file'
-import { groupBy, err, ok, type Result } from '@cluster/prelude'
+import { type Revision, type RevisionGroup, revisionLimits } from '../revision.ts'
+import { groupOf } from '../steps.ts'
+import type { KnownMachine } from './architecture.ts'
+import { withBackupUnits } from './backups.ts'
+import { createBlobCollector, isLargeSource } from './blob-collector.ts'
+import { withNeedDefaults, withUpdateDefaults } from './defaults.ts'
+import { type Draft, isFleetKey, isInstantiated, withFirstCommands, withLines } from './draft.ts'
+import { encodeRevision, sortedBy } from './encoding.ts'
+import { attachFiles } from './file-sets.ts'
+import type { LargeFile } from './large-file.ts'
+import { type PlacedDraft, placeDrafts } from './placement.ts'
+import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
+import { findHiddenUnitDirectory, readUnits } from './read-units.ts'
+import { checkSecretNames, checkVariables, withCredentials } from './secrets.ts'
+import type { SourceTree } from './source-tree.ts'
 
 /** The input of `buildRevision`: a directory of unit files, and facts about the cluster. */
 export type RevisionSource = {

@@ -1,12 +1,12 @@
 /** The defaults of `apply`. They are written into the stored text, so that a unit has one reading. */
 
-import { readFleetSettings } from '@cluster/unit-file'
 import {
   fileSetsDirectory,
   findImpliedNeeds,
   findLocalData,
   hasFleetKey,
   readAtMostOne,
+  readFleetSettings,
   readRequirements,
 } from '@cluster/unit-file/internal'
 import { type Draft, withLines } from './draft.ts'

@@ -1,7 +1,6 @@
 /** A unit on its way from the user's files to the stored text. */
 
-import type { UnitOption } from '@cluster/unit-file'
-import type { FolderUnit } from '@cluster/unit-file/internal'
+import type { FolderUnit, UnitOption } from '@cluster/unit-file/internal'
 
 /** One unit file with its drop-ins: a single unit, a template, or an instance that has a file or drop-ins. */
 export type Draft = FolderUnit & {

@@ -1,19 +1,31 @@
 /** Collects the files that travel with each unit, and writes their directory on the machines into its text. */
 
-import { expandUnitPath, type ShippedInstances } from './unit-paths.ts'
-import { type FoundEntry, type SourceEntry, type SourceTree, walkTree } from './source-tree.ts'
-import { checkEnvironmentFile } from './secrets.ts'
-import { errorAt, type LineFinder, type SourceLine, type SourceProblem, warningAt } from './problem.ts'
-import { type AttachedImages, attachImages } from './images.ts'
-import { encodeFileSet } from './encoding.ts'
-import { type Draft, withFirstCommands, withLines } from './draft.ts'
-import { type BlobCollector, isLargeSource, readShareable } from './blob-collector.ts'
-import { findProgramNeeds, findPrograms, type KnownMachine, withArchitecture } from './architecture.ts'
-import { groupOf } from '../steps.ts'
-import { type FileEntry, fileSetDirectory, revisionLimits } from '../revision.ts'
-import { decodeBytes, filesPlaceholder, findLocalData, isQuadletFile, type LocalFile, localPathsOf, parseFleetName, renderSeedScript, shippedOwner } from '@cluster/unit-file/internal'
-import { readFleetSettings, readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
 import { isPathWithin } from '@cluster/prelude'
+import {
+  decodeBytes,
+  filesPlaceholder,
+  findLocalData,
+  isQuadletFile,
+  type LocalFile,
+  localPathsOf,
+  parseFleetName,
+  readFleetSettings,
+  readOptionsOrEmpty,
+  renderOptions,
+  renderSeedScript,
+  shippedOwner,
+} from '@cluster/unit-file/internal'
+import { type FileEntry, fileSetDirectory, revisionLimits } from '../revision.ts'
+import { groupOf } from '../steps.ts'
+import { findProgramNeeds, findPrograms, type KnownMachine, withArchitecture } from './architecture.ts'
+import { type BlobCollector, isLargeSource, readShareable } from './blob-collector.ts'
+import { type Draft, withFirstCommands, withLines } from './draft.ts'
+import { encodeFileSet } from './encoding.ts'
+import { type AttachedImages, attachImages } from './images.ts'
+import { errorAt, type LineFinder, type SourceLine, type SourceProblem, warningAt } from './problem.ts'
+import { checkEnvironmentFile } from './secrets.ts'
+import { type FoundEntry, type SourceEntry, type SourceTree, walkTree } from './source-tree.ts'
+import { expandUnitPath, type ShippedInstances } from './unit-paths.ts'
 
 /** Stands for `${FLEET_FILES}` while Quadlet files are translated, so that it counts as an absolute path. */
 export const pendingFileSetDirectory = fileSetDirectory('0'.repeat(64))

@@ -1,6 +1,5 @@
 /** Takes the images that a unit runs as `oci:${FLEET_FILES}/DIRECTORY` into its file set. See docs/own-program.md. */
 
-import { readFleetSettings } from '@cluster/unit-file'
 import {
   type ContainerRunCommand,
   escapeVariables,
@@ -9,6 +8,7 @@ import {
   imageLoadCommand,
   isQuadletFile,
   quoteWord,
+  readFleetSettings,
   readsOciDirectories,
   shippedImageDirectory,
   shippedImageName,

@@ -1,10 +1,19 @@
 /** Lints the units of an application, and reports each finding at the line of the user's own file. */
-import { type SourceProblem } from './problem.ts'
-import { type Draft } from './draft.ts'
-import { groupOf } from '../steps.ts'
-import { createSourceLineFinder, fileNameOf, findSourceLine, isDropInPath, isQuadletFile } from '@cluster/unit-file/internal'
-import { evaluateUnit, type LintFinding, lintCatalogue, lintUnits, parseUnitName, type QuadletFile, renderOptions } from '@cluster/unit-file'
+
 import { getOrCreate } from '@cluster/prelude'
+import { evaluateUnit, type LintFinding, lintUnits, parseUnitName, type QuadletFile } from '@cluster/unit-file'
+import {
+  createSourceLineFinder,
+  fileNameOf,
+  findSourceLine,
+  isDropInPath,
+  isQuadletFile,
+  lintCatalogue,
+  renderOptions,
+} from '@cluster/unit-file/internal'
+import { groupOf } from '../steps.ts'
+import type { Draft } from './draft.ts'
+import type { SourceProblem } from './problem.ts'
 
 /** The warnings about what `apply` does by itself: it ties units to those they need, and makes data sticky. */
 const resolvedByApply: ReadonlySet<string> = new Set(['UF113', 'UF118', 'UF119', 'UF131'])

@@ -3,13 +3,36 @@
  * what it needs. Quadlet files were written for one machine, so they share one unless they ask for more.
  */
 
-import { areStoredCompanions, createSharerFinder } from './shared-data.ts'
-import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
-import { type Draft, isInstantiated, withFirstCommands, withLines } from './draft.ts'
-import { groupOf } from '../steps.ts'
-import { asPeer, type ClusterUnits, checkColocation, colocationLines, containerNameAsPort, findFixedContainerNames, findLocalData, findPublishedPorts, findStickyUnits, hasFleetKey, isQuadletFile, isResourceUnit, matchGlob, parseFleetName, readRequirements, stickyLines, unitsNamedBy } from '@cluster/unit-file/internal'
-import { type MaxUnavailable, type QuadletFile, readFleetSettings, readOptionsOrEmpty, renderOptions, triggeredUnitName } from '@cluster/unit-file'
 import { groupBy, SetMultimap } from '@cluster/prelude'
+import type { QuadletFile } from '@cluster/unit-file'
+import {
+  asPeer,
+  type ClusterUnits,
+  checkColocation,
+  colocationLines,
+  containerNameAsPort,
+  findFixedContainerNames,
+  findLocalData,
+  findPublishedPorts,
+  findStickyUnits,
+  hasFleetKey,
+  isQuadletFile,
+  isResourceUnit,
+  type MaxUnavailable,
+  matchGlob,
+  parseFleetName,
+  readFleetSettings,
+  readOptionsOrEmpty,
+  readRequirements,
+  renderOptions,
+  stickyLines,
+  triggeredUnitName,
+  unitsNamedBy,
+} from '@cluster/unit-file/internal'
+import { groupOf } from '../steps.ts'
+import { type Draft, isInstantiated, withFirstCommands, withLines } from './draft.ts'
+import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
+import { areStoredCompanions, createSharerFinder } from './shared-data.ts'
 
 /** A draft with its placement and `Sticky=` lines. */
 export type PlacedDraft = Draft & {

@@ -1,6 +1,6 @@
 /** Finds the unit files of a directory, checks them, and translates them into drafts. */
 import { ok } from '@cluster/prelude'
-import { type QuadletFile, readOptionsOrEmpty, triggeredUnitName } from '@cluster/unit-file'
+import type { QuadletFile } from '@cluster/unit-file'
 import {
   type ClusterUnits,
   checkRecreation,
@@ -17,8 +17,10 @@ import {
   kubeVolumeLines,
   parseFleetName,
   placeOf,
+  readOptionsOrEmpty,
   selectUnitSources,
   translateQuadletSet,
+  triggeredUnitName,
 } from '@cluster/unit-file/internal'
 import { groupOf } from '../steps.ts'
 import { readContent } from './blob-collector.ts'

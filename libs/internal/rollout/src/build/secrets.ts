@@ -1,8 +1,9 @@
 /** Prepares the units that have `Secret=`. Their texts keep `${FLEET_SECRETS}`: the commit binds the versions. */
-import { isLoginSecret, readFleetSettings } from '@cluster/unit-file'
 import {
+  isLoginSecret,
   isPlainSecret,
   parseEnvironmentFile,
+  readFleetSettings,
   relaxedEscapeWordSyntax,
   secretSetsDirectory,
   secretsPlaceholder,

@@ -1,7 +1,7 @@
 /** The data that one snapshot covers: that of a unit with `Backup=` and of all its companions. See docs/backups.md. */
 import { isPathWithin } from '@cluster/prelude'
 import { dataOverlaps } from '@cluster/scheduler/internal'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import {
   type DataPlace,
   dataKey,

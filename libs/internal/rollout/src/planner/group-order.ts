@@ -1,6 +1,6 @@
 /** The order of an application's groups, from `StartAfter=`, `After=` and `Before=`. */
 import { SetMultimap } from '@cluster/prelude'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import { listedUnits } from '@cluster/unit-file/internal'
 import { groupOf } from '../steps.ts'
 

@@ -1,6 +1,6 @@
 /** Compares one group of an application with its revisions: which instances are outdated, changed, or have failed. */
 import { hasMetadata, hasRequiredLabels } from '@cluster/scheduler/internal'
-import { readFleetSettings } from '@cluster/unit-file'
+import { readFleetSettings } from '@cluster/unit-file/internal'
 import { type Application, automaticRollbackTarget, type UpdateFailure } from '../application.ts'
 import type { StepCause } from '../facts/cause.ts'
 import { crashesOf } from './crashes.ts'

@@ -1,15 +1,15 @@
 /** Orders the groups of an update between which data or a job changes hands, so that two units never do the same work. */
-import { isJob } from './unit-text.ts'
-import { type Round } from './round.ts'
-import { type StoredUnit, type UnitText } from './observation.ts'
-import { type GroupProgress } from './group-progress.ts'
-import { type NamedOptions } from './group-order.ts'
-import { groupOf } from '../steps.ts'
-import { createPredecessorFinder } from '../renames.ts'
-import { createsResource, findDataKeys } from '@cluster/unit-file/internal'
-import { triggeredUnitName } from '@cluster/unit-file'
-import { dataOverlaps } from '@cluster/scheduler/internal'
+
 import { isPathWithin } from '@cluster/prelude'
+import { dataOverlaps } from '@cluster/scheduler/internal'
+import { createsResource, findDataKeys, triggeredUnitName } from '@cluster/unit-file/internal'
+import { createPredecessorFinder } from '../renames.ts'
+import { groupOf } from '../steps.ts'
+import type { NamedOptions } from './group-order.ts'
+import type { GroupProgress } from './group-progress.ts'
+import type { StoredUnit, UnitText } from './observation.ts'
+import type { Round } from './round.ts'
+import { isJob } from './unit-text.ts'
 
 /** What a group waits for before it gets its goal. */
 export type Handover = {

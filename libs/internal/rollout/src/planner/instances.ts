@@ -1,5 +1,5 @@
 /** The instances of a group as the planner sees them: available or not, passed or not, failing or not. */
-import type { FleetSettings } from '@cluster/unit-file'
+import type { FleetSettings } from '@cluster/unit-file/internal'
 import { mayBeSkipped } from '@cluster/unit-file/internal'
 import type { InstanceFailure } from '../facts/failure.ts'
 import type { Blocker, StepWait } from '../facts/wait.ts'

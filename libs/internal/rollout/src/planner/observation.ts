@@ -1,6 +1,6 @@
 /** What the planner reads of a cluster. All lookups are synchronous, and describe one moment. */
 import type { Unit } from '@cluster/scheduler'
-import type { UnitOption } from '@cluster/unit-file'
+import type { UnitOption } from '@cluster/unit-file/internal'
 import type { Application } from '../application.ts'
 import type { Transfer } from '../data/backup-record.ts'
 import type { StepCause } from '../facts/cause.ts'

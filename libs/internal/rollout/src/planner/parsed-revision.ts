@@ -1,7 +1,6 @@
 /** A revision with its texts parsed and its groups ordered. It is computed once for each revision. */
 import { getOrCreate } from '@cluster/prelude'
-import { triggeredUnitName } from '@cluster/unit-file'
-import { readRequirements } from '@cluster/unit-file/internal'
+import { readRequirements, triggeredUnitName } from '@cluster/unit-file/internal'
 import type { Application } from '../application.ts'
 import type { Revision, RevisionGroup } from '../revision.ts'
 import { groupInstances, tiedGroups } from '../revision-instances.ts'

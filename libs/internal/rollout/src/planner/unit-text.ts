@@ -1,16 +1,18 @@
 /** What the planner reads from unit files. Each result is cached, because all instances of a group share one text. */
 import { getOrCreate } from '@cluster/prelude'
 import {
+  classifyUnitChange,
   type FleetRequirements,
   type FleetSettings,
+  findLocalData,
   hashOptions,
   readFleetSettings,
   readOptionsOrEmpty,
+  readRequirements,
   renderOptions,
   type UnitOption,
   type UnitTextChange,
-} from '@cluster/unit-file'
-import { classifyUnitChange, findLocalData, readRequirements } from '@cluster/unit-file/internal'
+} from '@cluster/unit-file/internal'
 import type { UnitText } from './observation.ts'
 
 type Options = readonly UnitOption[]

@@ -1,6 +1,7 @@
 /** Users and groups of this machine by name or number, from /etc/passwd and /etc/group (passwd(5), group(5)). */
 
-import { expandSpecifiers, type SpecifierContext } from '@cluster/unit-file'
+import { expandSpecifiers } from '@cluster/unit-file'
+import type { SpecifierContext } from '@cluster/unit-file/internal'
 import { readTextOrEmpty } from '../best-effort.ts'
 import type { SupervisorAccount } from '../supported-options.ts'
 

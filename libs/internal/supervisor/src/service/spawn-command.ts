@@ -9,9 +9,9 @@ import { constants as osConstants, userInfo } from 'node:os'
 import { basename, delimiter, join } from 'node:path'
 import { describeError, messageOf } from '@cluster/prelude'
 import type { ExecCommand } from '@cluster/unit-file'
+import { expandCommandArguments } from '@cluster/unit-file'
 import {
   type Environment,
-  expandCommandArguments,
   mergeEnvironments,
   parseEnvAssignments,
   parseEnvironmentFile,

@@ -4,7 +4,7 @@
  */
 
 import { describeError, isClusterError } from '@cluster/prelude'
-import { escapePath, evaluateUnit, type UnitFailureKind, type UnitMessage } from '@cluster/unit-file'
+import { evaluateUnit, type UnitMessage } from '@cluster/unit-file'
 import {
   hostPathRecordDirectory,
   isFailureBeforeProgram,
@@ -12,6 +12,8 @@ import {
   parseBoolean,
   secretSetsDirectory,
   signalNames,
+  tryEscapePath,
+  type UnitFailureKind,
   unmountedExitStatus,
 } from '@cluster/unit-file/internal'
 import { isSystemdError, unitNameTakenError } from '../errors.ts'
@@ -202,7 +204,7 @@ const remedies: Readonly<Partial<Record<UnitMessage['kind'], readonly [Remedy, .
   ],
   'other-path': [
     (name, lines) => {
-      const path = escapePath((lines.find('Where') ?? lines.find('What'))?.value ?? '')
+      const path = tryEscapePath((lines.find('Where') ?? lines.find('What'))?.value ?? '')
       return path.ok ? `name the unit ${path.value}.${unitTypeOf(name)}` : 'name the unit after the path in Where='
     },
     'Where',

@@ -3,7 +3,7 @@
  *
  * @see systemd.exec(5), "Process Exit Codes"
  */
-import type { UnitFailureKind } from '@cluster/unit-file'
+import type { UnitFailureKind } from '@cluster/unit-file/internal'
 
 export type SetupFailure = {
   readonly kind: UnitFailureKind

@@ -1,13 +1,16 @@
 /** Finds lines of a unit file, so that error messages can quote them. */
 
 import { ok } from '@cluster/prelude'
+import { expandSpecifiers } from '@cluster/unit-file'
 import {
-  expandSpecifiers,
+  parseExecLine,
   placeholderSpecifierContext,
   readFleetSettings,
   readOptionsOrEmpty,
-} from '@cluster/unit-file'
-import { parseExecLine, readSections, type SystemdAssignment, unitNameParts } from '@cluster/unit-file/internal'
+  readSections,
+  type SystemdAssignment,
+  unitNameParts,
+} from '@cluster/unit-file/internal'
 
 /** Functions that find `Key=value` lines in one unit file. */
 export type UnitLineLookup = ReturnType<typeof readUnitLines>

@@ -1,5 +1,5 @@
 /** The reason why a unit failed or is not running, as the agent publishes it to the cluster. */
-import type { UnitFailureKind } from '@cluster/unit-file'
+import type { UnitFailureKind } from '@cluster/unit-file/internal'
 
 /** A human-readable diagnosis: one sentence, the responsible line of the unit file, and a hint. */
 export type UnitFailureReason = {

@@ -3,7 +3,8 @@
  * process supervisor and the fake systemd use.
  */
 
-import type { SpecifierContext, UnitCondition, UnitEvaluation } from '@cluster/unit-file'
+import type { UnitEvaluation } from '@cluster/unit-file'
+import type { SpecifierContext, UnitCondition } from '@cluster/unit-file/internal'
 import {
   exitStatuses,
   logLevels,

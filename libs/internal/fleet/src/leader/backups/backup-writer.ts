@@ -11,7 +11,7 @@ import {
   transferDeadlineMs,
 } from '@cluster/rollout'
 import type { Policy } from '@cluster/scheduler'
-import { readFleetSettings } from '@cluster/unit-file'
+import { readFleetSettings } from '@cluster/unit-file/internal'
 import { isBackupJob } from '../../registry/backup-records.ts'
 import { type ClusterView, unitStatesOnLiveMachines } from '../../registry/cluster-view.ts'
 import { swapDataRecord } from '../../registry/key-client.ts'

@@ -5,7 +5,7 @@
 import { isClusterError } from '@cluster/prelude'
 import type { FileEntry } from '@cluster/rollout'
 import { isLargeFile, retainedRevisions } from '@cluster/rollout'
-import { readFleetSettings } from '@cluster/unit-file'
+import { readFleetSettings } from '@cluster/unit-file/internal'
 import { type BlobStore, fileSetsOf } from '../../registry/blobs.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import type { LeaderLoop } from '../context.ts'

@@ -17,7 +17,7 @@ import {
   planName,
 } from '@cluster/rollout'
 import { hasRequiredLabels, matchesMetadata, replacedMachineId } from '@cluster/scheduler/internal'
-import type { UnitPort } from '@cluster/unit-file'
+import type { UnitPort } from '@cluster/unit-file/internal'
 import { readAtMostOne } from '@cluster/unit-file/internal'
 import type { RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'

@@ -1,7 +1,7 @@
 /** The brake's tracker under random losses, departures, returns and changes of the leader. */
 import { toRevision } from '@cluster/kv/internal'
 import type { EngineTask } from '@cluster/scheduler'
-import { defaultBrakePolicy } from '@cluster/scheduler'
+import { defaultBrakePolicy } from '@cluster/scheduler/internal'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'

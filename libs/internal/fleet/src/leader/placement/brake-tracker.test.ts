@@ -1,5 +1,5 @@
 import type { EngineTask } from '@cluster/scheduler'
-import { defaultBrakePolicy } from '@cluster/scheduler'
+import { defaultBrakePolicy } from '@cluster/scheduler/internal'
 import { describe, expect, it } from 'vitest'
 import { type Keys, viewOf as viewOfKeys } from '../../../test/secret-views.ts'
 import { brakeReleaseCodec, encodeMachine } from '../../registry/codec.ts'

@@ -6,7 +6,8 @@
  * revoked or forgotten is no sign of a broken network, so it does not count and its units move. Pure; time is an argument.
  */
 
-import { applyRescheduleBrake, type BrakeReason, type EngineTask, type RescheduleBrakePolicy } from '@cluster/scheduler'
+import type { EngineTask } from '@cluster/scheduler'
+import { applyRescheduleBrake, type BrakeReason, type RescheduleBrakePolicy } from '@cluster/scheduler/internal'
 import { type ClusterView, rebootSlotOf } from '../../registry/cluster-view.ts'
 
 export type BrakeTrackerInput = {

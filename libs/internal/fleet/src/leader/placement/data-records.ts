@@ -5,7 +5,8 @@
  * @see docs/decisions/042-homes-belong-to-data.md
  */
 import { isPathWithin } from '@cluster/prelude'
-import type { DataCopy, EngineTask, Unit } from '@cluster/scheduler'
+import type { EngineTask, Unit } from '@cluster/scheduler'
+import type { DataCopy } from '@cluster/scheduler/internal'
 import { belongsToPeer, findInheritedData, indexDataCopies, ownHomeOf } from '@cluster/scheduler/internal'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
 import { findUnusedHomes, firstStartOf, listDataCopies, withCompanions } from '../../registry/data-copies.ts'

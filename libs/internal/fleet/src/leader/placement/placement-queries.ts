@@ -4,8 +4,8 @@
  */
 
 import { getOrCreate } from '@cluster/prelude'
-import { type ClusterChange, machineLossChanges, type Planner, type Policy, type Unit } from '@cluster/scheduler'
-import { createPlannerYielding, deriveConstraints, runSync } from '@cluster/scheduler/internal'
+import type { ClusterChange, Planner, Policy, Unit } from '@cluster/scheduler'
+import { createPlannerYielding, deriveConstraints, machineLossChanges, runSync } from '@cluster/scheduler/internal'
 import { isFailureBeforeProgram } from '@cluster/unit-file/internal'
 import { type ClusterView, missingMachines } from '../../registry/cluster-view.ts'
 import { failureOf, withCompanions } from '../../registry/data-copies.ts'
@@ -100,7 +100,7 @@ export function findMoveDestination(view: ClusterView, policy: Policy, unit: str
 /**
  * Whether a spare finds a machine that no other unit needs: one that is held on a draining machine, is on a lost
  * machine, or waits for a requested move.
- * @param unit from `unitFromText`, so that its ports and its other settings count
+ * @param unit from `unitFromStoredText`, so that its ports and its other settings count
  * @param companions the units that would be created with it
  */
 export function canPlace(view: ClusterView, policy: Policy, unit: Unit, companions: readonly Unit[] = []): boolean {

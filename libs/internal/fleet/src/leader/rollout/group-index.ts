@@ -3,7 +3,7 @@
 import { getOrCreate, SetMultimap } from '@cluster/prelude'
 import { groupOf, unitsThatRestart } from '@cluster/rollout'
 import { isReplacing } from '@cluster/scheduler/internal'
-import { triggeredUnitName } from '@cluster/unit-file'
+import { triggeredUnitName } from '@cluster/unit-file/internal'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
 import { setOrDelete } from '../../registry/snapshot-map.ts'
 

@@ -4,8 +4,8 @@
  */
 import { getOrCreate, groupBy } from '@cluster/prelude'
 import { groupOf, isTransferring, type Observation, type ObservedMachine, type StoredUnit } from '@cluster/rollout'
-import { computeTargetUnits, type Policy, unitFromText } from '@cluster/scheduler'
-import { matchesMetadata } from '@cluster/scheduler/internal'
+import type { Policy } from '@cluster/scheduler'
+import { computeTargetUnits, matchesMetadata, unitFromStoredText } from '@cluster/scheduler/internal'
 import { matchGlob } from '@cluster/unit-file/internal'
 import { backupRecordOf } from '../../registry/backup-records.ts'
 import {
@@ -178,8 +178,8 @@ export function createObservation(input: ObservationInput): Observation {
         canPlace(
           placementView,
           policy,
-          unitFromText(name, text),
-          companions.map((each) => unitFromText(each.name, each.text.text)),
+          unitFromStoredText(name, text),
+          companions.map((each) => unitFromStoredText(each.name, each.text.text)),
         ),
       ),
     companionsOf: (unit) => of('placement', companionsOf(placementView, unit)),

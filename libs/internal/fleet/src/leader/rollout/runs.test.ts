@@ -1,6 +1,6 @@
 import type { AgentUnitReport } from '@cluster/fleet-api'
 import type { Run } from '@cluster/rollout'
-import type { UnitFailureKind } from '@cluster/unit-file'
+import type { UnitFailureKind } from '@cluster/unit-file/internal'
 import { expect, it } from 'vitest'
 import { runningState } from '../../../test/view-keys.ts'
 import { runOf } from './runs.ts'

@@ -4,9 +4,9 @@
  */
 import { getOrCreate, groupBy } from '@cluster/prelude'
 import { backupSecretName, isTransferring, secretSetOf } from '@cluster/rollout'
-import { computeTargetUnits, type Policy } from '@cluster/scheduler'
-import { missingApiMetadata } from '@cluster/scheduler/internal'
-import { readFleetSettings, type SecretReference, type UnitOption } from '@cluster/unit-file'
+import type { Policy } from '@cluster/scheduler'
+import { computeTargetUnits, missingApiMetadata } from '@cluster/scheduler/internal'
+import { readFleetSettings, type SecretReference, type UnitOption } from '@cluster/unit-file/internal'
 import { type ClusterView, type RegistryUnit, toSchedulerMachine } from '../../registry/cluster-view.ts'
 import { unitOnMachine } from '../../registry/machine-view.ts'
 
