@@ -26,7 +26,7 @@ export {
   type UnitMove,
   type WithData,
 } from './model.ts'
-export { readPlacementSettings } from './placement-settings.ts'
+export { readPlacementSettings, unitDataPolicy } from './placement-settings.ts'
 export { createPlannerYielding } from './planner.ts'
 export { type MachineLoad, planRebalanceYielding } from './rebalance/plan-rebalance.ts'
 export { differInLabels, hasRequiredLabels, matchesMetadata, missingApiMetadata } from './rules/api-metadata.ts'

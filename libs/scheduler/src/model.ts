@@ -60,7 +60,7 @@ type MachineFields = {
 export type PlacementSettings = {
   /** The text has an [X-Fleet] key of `fleetSettingKeys`. */
   readonly hasKeys: boolean
-  /** The text declares data on the machine: see `findLocalData` of @cluster/unit-file. */
+  /** The text declares data on the machine, such as a `StateDirectory=` or a volume. */
   readonly keepsData: boolean
   /** The names of that data, equal for units that use the same: `state:shop`, `volume:db`. Absent if there are none. */
   readonly dataKeys?: readonly string[] | undefined

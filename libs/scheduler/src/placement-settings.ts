@@ -1,33 +1,28 @@
 /** Reads what a unit's text says about its placement, beyond the requirements of fleet 1.0. */
 import {
-  findDataKeys,
-  findFixedContainerNames,
-  findLocalData,
-  findPublishedPorts,
+  type DataPolicy,
+  dataPolicyOf,
+  describeUnit,
   fleetSettingKeys,
   readFleetSettings,
   type UnitOption,
 } from '@cluster/unit-file/internal'
-import type { PlacementSettings } from './model.ts'
+import type { PlacementSettings, Unit } from './model.ts'
 
 /** The placement settings of a unit; `undefined` if it is no oneshot, and has no key of `fleetSettingKeys`, no data, no published port and no fixed container name. */
 export function readPlacementSettings(name: string, options: readonly UnitOption[]): PlacementSettings | undefined {
   const hasKeys = options.some(
     ({ section, name: key }) => section === 'X-Fleet' && Object.hasOwn(fleetSettingKeys, key),
   )
-  const keepsData = findLocalData(options).length > 0
-  const publishedPorts = findPublishedPorts(name, options)
-  const containerNames = findFixedContainerNames(name, options)
-  const isOneshot =
-    options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot'
+  const { data, publishedPorts, containerNames, isOneshot } = describeUnit({ name, options })
+  const keepsData = data.declared.length > 0
   if (!hasKeys && !keepsData && !isOneshot && publishedPorts.length + containerNames.length === 0) return undefined
   const settings = readFleetSettings(name, options)
   const { ports, spread, sticky, maxUnavailable, companionPorts } = settings
-  const dataKeys = keepsData ? findDataKeys(name, options) : []
   return {
     hasKeys,
     keepsData,
-    dataKeys: dataKeys.length === 0 ? undefined : dataKeys,
+    dataKeys: data.keys.length === 0 ? undefined : data.keys,
     sticky,
     hasBudget: maxUnavailable !== undefined,
     ...(isOneshot && { isOneshot }),
@@ -43,3 +38,7 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
     needs: Object.keys(settings.needs).length === 0 ? undefined : settings.needs,
   }
 }
+
+/** What follows from a unit's data and its `Sticky=`. */
+export const unitDataPolicy = ({ settings, requirements }: Pick<Unit, 'settings' | 'requirements'>): DataPolicy =>
+  dataPolicyOf({ hasData: settings?.keepsData === true, sticky: settings?.sticky, isGlobal: requirements.global })

@@ -5,19 +5,14 @@
 
 export { findImpliedNeeds, parseCapacity, renderAmount, renderAmounts } from './fleet/amounts.ts'
 export { type AtMostOneSettings, isStopTimeoutKey, readAtMostOne, readAtMostOneFromText } from './fleet/at-most-one.ts'
-export { readBackupSettings, readVolumeCreation } from './fleet/backup-settings.ts'
+export { readBackupSettings } from './fleet/backup-settings.ts'
 export { checkRequirements } from './fleet/check-requirements.ts'
 export { findApplyOnlySettings } from './fleet/check-settings.ts'
 export { checkStandaloneUnit } from './fleet/check-unit.ts'
-export { containerNameAsPort, findFixedContainerNames, findNamedContainers } from './fleet/container-names.ts'
-export {
-  type DataPlace,
-  dataKey,
-  dataName,
-  findDataKeys,
-  findDataPlaces,
-  findSharedInstanceData,
-} from './fleet/data-places.ts'
+export { containerNameAsPort, findNamedContainers } from './fleet/container-names.ts'
+export { type DataPlace, dataKey, dataName, findSharedInstanceData } from './fleet/data-places.ts'
+export { type DataPolicy, dataPolicyOf } from './fleet/data-policy.ts'
+export { describeUnit, mayBeSkipped, runsToCompletion, type UnitContainer } from './fleet/describe-unit.ts'
 export {
   isFailureBeforeProgram,
   isMachineLacking,
@@ -51,7 +46,6 @@ export {
 export { installOptions, unitsListedInInstallKey } from './fleet/install-section.ts'
 export { listedUnits } from './fleet/listed-units.ts'
 export { canHoldData, findLocalData, type LocalData } from './fleet/local-data.ts'
-export { findPublishedPorts } from './fleet/published-ports.ts'
 export { readOptions, readOptionsOrEmpty, type UnitParserDialect } from './fleet/read-options.ts'
 export {
   checkUnitName,
@@ -73,6 +67,15 @@ export {
 } from './fleet/registry-logins.ts'
 export { readRequirements } from './fleet/requirements.ts'
 export {
+  findEnvironmentFiles,
+  findMainCommands,
+  findPrograms,
+  hashServiceSection,
+  loadsCredential,
+  prependCommands,
+  renderProgram,
+} from './fleet/service-lines.ts'
+export {
   automaticPortRange,
   classifyUnitChange,
   type FleetSettings,
@@ -83,7 +86,6 @@ export {
   hashProcessOptions,
   isInAutomaticPortRange,
   type MaxUnavailable,
-  mayBeSkipped,
   portVariable,
   readFleetSettings,
   type SecretReference,

@@ -1,6 +1,6 @@
 /** The oneshots that are in a run, for previews and for the progress of a drain. */
-import type { FleetUnitState } from '@cluster/fleet-api'
-import { isExecuting, isOneshot } from '@cluster/fleet-api'
+import { type FleetUnitState, isExecuting } from '@cluster/fleet-api'
+import { describeUnit } from '@cluster/unit-file/internal'
 import type { FleetSnapshot } from './cluster-snapshot.ts'
 
 /** The states of the oneshots that are running now. */
@@ -8,4 +8,4 @@ export const findRunningJobs = ({
   units,
   states,
 }: Pick<FleetSnapshot, 'units' | 'states'>): readonly FleetUnitState[] =>
-  states.filter((state) => isExecuting(state) && isOneshot({ options: units.get(state.name)?.options ?? [] }))
+  states.filter((state) => isExecuting(state) && describeUnit(units.get(state.name) ?? { options: [] }).isOneshot)

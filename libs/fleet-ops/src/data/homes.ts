@@ -2,7 +2,8 @@
 import type { FleetBackup, FleetUnit } from '@cluster/fleet-api'
 import { groupBy } from '@cluster/prelude'
 import type { Unit } from '@cluster/scheduler'
-import { indexCompanions, readPlacementSettings } from '@cluster/scheduler/internal'
+import { indexCompanions } from '@cluster/scheduler/internal'
+import { describeUnit } from '@cluster/unit-file/internal'
 import { type FleetSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import { findUnitsWithData, type UnprotectedUnit } from '../explain/unit-data.ts'
@@ -39,10 +40,8 @@ export async function readHomesOn(
 }
 
 /** Whether a unit is sticky, or keeps data and does not say `Sticky=no`. It needs no snapshot. */
-export function mayHaveHome({ name, options }: Pick<FleetUnit, 'name' | 'options'>): boolean {
-  const { sticky, keepsData = false } = readPlacementSettings(name, options) ?? {}
-  return sticky ?? keepsData
-}
+export const mayHaveHome = (unit: Pick<FleetUnit, 'name' | 'options'>): boolean =>
+  describeUnit(unit).data.policy.isBound
 
 /** The unit and its companions, as far as they have data and no `Sticky=`, and have no older data on the machine `to`. */
 export function findUnitsLeavingData(

@@ -2,7 +2,7 @@
 import type { FleetBackup } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
-import { dataKey, dataName, findDataPlaces } from '@cluster/unit-file/internal'
+import { dataKey, dataName, describeUnit } from '@cluster/unit-file/internal'
 import { isTemplate } from '../files/unit-argument.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { compareNames } from '../text.ts'
@@ -27,7 +27,9 @@ export function listData({ units, states, state, homes, applications }: ClusterM
   const backups = new Map(homes.backups?.flatMap((backup) => backup.units.map((unit) => [unit, backup] as const)))
   const entries = new Map<string, DataEntry & { readonly units: string[] }>()
   for (const { name: unit, machine: placed, constraints, requirements } of state.units) {
-    const places = isTemplate(unit) ? [] : findDataPlaces(unit, units.get(unit)?.options ?? [])
+    const places = isTemplate(unit)
+      ? []
+      : describeUnit({ name: unit, options: units.get(unit)?.options ?? [] }).data.places
     if (places.length === 0) continue
     const backup = backups.get(unit)
     const machines = requirements.global

@@ -1,8 +1,7 @@
 /** Says where units have their data, and what an operator can do when a unit and its data are apart. Pure. */
 import type { FleetBackup } from '@cluster/fleet-api'
-import { replacedMachineId } from '@cluster/scheduler/internal'
-import type { UnitOption } from '@cluster/unit-file/internal'
-import { findLocalData } from '@cluster/unit-file/internal'
+import { replacedMachineId, unitDataPolicy } from '@cluster/scheduler/internal'
+import { describeUnit, type UnitOption } from '@cluster/unit-file/internal'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { isMachineUp, type MachinesById, machineArgument } from '../cluster/machine-label.ts'
 import { findBackup, findWayWithData } from '../data/backups.ts'
@@ -32,8 +31,8 @@ export type UnprotectedUnit = {
 
 /** The places in which a unit keeps data, for messages. */
 export const describeLocalData = (options: readonly UnitOption[]): string =>
-  findLocalData(options)
-    .map(({ text }) => text)
+  describeUnit({ options })
+    .data.declared.map(({ text }) => text)
     .join(', ')
 
 /** The sticky and the unprotected units of a cluster, by name. */
@@ -48,7 +47,7 @@ export function findUnitsWithData({
     const home = constraints?.home
     if (home !== undefined)
       found.set(unit, { kind: 'sticky', unit, owner: home.unit, home: home.machine, backup: findBackup(homes, unit) })
-    else if (settings?.keepsData && settings.sticky === undefined && machine !== undefined && !requirements.global) {
+    else if (unitDataPolicy({ settings, requirements }).isUnprotected && machine !== undefined) {
       const leftOn = (locations.get(unit) ?? []).filter((id) => id !== machine)
       const data = describeLocalData(units.get(unit)?.options ?? [])
       // `MachineID=` keeps a unit with its data, too.

@@ -1,12 +1,18 @@
 /** Builds the units of a single Quadlet file with the local files that come along. The rules are those of `apply`. */
 
-import type { SourceProblem, SourceTree } from '@cluster/rollout'
-import { attributesOf, expandUnitPath, readShareable, walkShippedPath } from '@cluster/rollout'
+import {
+  attributesOf,
+  expandUnitPath,
+  readShareable,
+  type SourceProblem,
+  type SourceTree,
+  walkShippedPath,
+} from '@cluster/rollout'
 import {
   buildClusterUnits,
   type ClusterUnits,
   checkGeneratedUnits,
-  findLocalData,
+  describeUnit,
   type LocalFile,
   localPathsOf,
   placeOf,
@@ -58,7 +64,9 @@ export function buildForSubmission(
 function readShippedFiles(tree: SourceTree, { set, services, beside }: TranslatedQuadletSet) {
   const sources = new Set(set.files.map(({ path }) => path).filter((path) => quadletSuffix.test(path)))
   const options = services.flatMap(({ text }) => readOptionsOrEmpty(text))
-  const data = services.flatMap(({ text }) => findLocalData(readOptionsOrEmpty(text))).map(({ text }) => `${text}/`)
+  const data = services
+    .flatMap(({ text }) => describeUnit({ options: readOptionsOrEmpty(text) }).data.declared)
+    .map(({ text }) => `${text}/`)
   const isWritable = (path: string): boolean => data.some((mount) => `${placeOf(set)}/${path}/`.startsWith(mount))
   const found = new Map<string, LocalFile>()
   let sizeBytes = 0

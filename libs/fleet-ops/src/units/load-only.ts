@@ -1,8 +1,7 @@
 /** Keeps `start` and `restart` from running a job that the operator has not named by itself. */
 import type { ApplicationStatus, FleetUnit } from '@cluster/fleet-api'
-import { isPlainOneshot } from '@cluster/fleet-api'
 import { groupOf } from '@cluster/rollout'
-import { triggeredUnitName } from '@cluster/unit-file/internal'
+import { describeUnit, triggeredUnitName } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'
 import type { UnitSelection } from './resolve-names.ts'
 
@@ -26,8 +25,8 @@ export function createLoadOnlyCheck(
 }
 
 function isManualContainer({ options }: FleetUnit): boolean {
-  const sections = new Set(options.map(({ section }) => section))
-  return isPlainOneshot({ options }) && sections.has('X-Container') && !sections.has('Install')
+  const { endsAfterRun, quadletType } = describeUnit({ options })
+  return endsAfterRun && quadletType === 'Container' && !options.some(({ section }) => section === 'Install')
 }
 
 /**

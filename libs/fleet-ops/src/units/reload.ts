@@ -7,7 +7,7 @@ import {
   isUnitRunning,
   type UnitFailureReason,
 } from '@cluster/fleet-api'
-import type { UnitOption } from '@cluster/unit-file/internal'
+import { describeUnit } from '@cluster/unit-file/internal'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { conflictReason, type OpsContext } from '../context.ts'
 import type { OperationEvents } from '../events.ts'
@@ -37,11 +37,9 @@ export type ReloadOptions = {
   readonly onlyIfRunning?: ReadonlySet<string> | undefined
 }
 
-const isReloadSetting = ({ name, value }: UnitOption): boolean => name === 'ExecReload' || value === 'notify-reload'
-
 /** The units that were named, and those of an application or a pattern that can reload. If none can, all: the first then fails. */
 export function selectUnitsToReload({ units, implied }: UnitSelection): readonly FleetUnit[] {
-  const able = units.filter(({ name, options }) => !implied.has(name) || options.some(isReloadSetting))
+  const able = units.filter(({ name, options }) => !implied.has(name) || describeUnit({ options }).canReload)
   return able.length > 0 ? able : units
 }
 

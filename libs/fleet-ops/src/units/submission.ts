@@ -10,7 +10,7 @@ import { findMachineOfCycles, indexCompanions, isTargetState } from '@cluster/sc
 import { parseUnitFile, type UnitProblem } from '@cluster/unit-file'
 import {
   checkStandaloneUnit,
-  findLocalData,
+  describeUnit,
   findStartAfterCycles,
   hashOptions,
   readFleetSettings,
@@ -145,17 +145,15 @@ const unitAfter = (step: SubmissionStep): FleetUnit =>
 /** Warns of the units that would move away from their data. `MachineID=` on a unit or `Sticky=yes` on a companion prevents that. */
 function dataNotices(steps: readonly SubmissionStep[]): readonly SubmissionNotice[] {
   const named = steps.map((step): FleetUnit => ({ ...unitAfter(step), targetState: 'launched' }))
-  if (!named.some(({ options }) => findLocalData(options).length > 0)) return []
+  const unprotected = named.filter((unit) => describeUnit(unit).data.policy.isUnprotected)
+  if (unprotected.length === 0) return []
   const units = new Map(toSchedulerUnits(named).map((unit) => [unit.name, unit]))
   const groupOf = indexCompanions(units)
   const staysPut = (name: string): boolean => {
     const { settings, requirements } = units.get(name) ?? {}
     return settings?.sticky === true || requirements?.global === true || requirements?.machineId !== undefined
   }
-  const exposed = named.filter(({ name }) => {
-    const { keepsData, sticky } = units.get(name)?.settings ?? {}
-    return keepsData && sticky === undefined && !groupOf(name).some(staysPut)
-  })
+  const exposed = unprotected.filter(({ name }) => !groupOf(name).some(staysPut))
   const byFile = new Map(exposed.map(({ name, options }) => [templateNameOfInstance(name) ?? name, options]))
   return Array.from(byFile, ([unit, options]) => ({ kind: 'unprotected-data', unit, data: describeLocalData(options) }))
 }

@@ -120,8 +120,6 @@ export {
   describeUnitStatus,
   isExecuting,
   isHealthyStatus,
-  isOneshot,
-  isPlainOneshot,
   isUnitReady,
   isUnitRunning,
   statusWithoutRun,

@@ -2,8 +2,7 @@
  * The status of a unit on a machine. The planner, names, the API, fleetctl, metrics and the console all read it from
  * `unitStatusOf`, so they cannot disagree. A combination that no rule here knows counts as `stopped`. Pure.
  */
-import type { UnitFailureKind } from '@cluster/unit-file/internal'
-import { mayBeSkipped, parseBoolean } from '@cluster/unit-file/internal'
+import { describeUnit, mayBeSkipped, type UnitFailureKind } from '@cluster/unit-file/internal'
 import type { FleetUnit, FleetUnitState, UnitFailureReason } from './schema.ts'
 
 const healthyKinds = [
@@ -166,7 +165,8 @@ function kindOfRun(state: State, unit: Unit): UnitStatusKind {
   if (unit?.targetState === 'loaded') return 'loaded'
   // Every start of a container passes through `pulling`. After an automatic restart it only finds the image there.
   if (subState === 'pulling') return restarts ? 'starting' : 'pulling'
-  if (activeState === 'activating') return unit !== undefined && isPlainOneshot(unit) ? 'running' : 'starting'
+  if (activeState === 'activating')
+    return unit !== undefined && describeUnit(unit).endsAfterRun ? 'running' : 'starting'
   if (activeState === 'deactivating') return 'stopping'
   return activeState === 'inactive' ? kindOfInactiveRun(state, unit) : 'stopped'
 }
@@ -178,14 +178,14 @@ function kindOfInactiveRun({ report }: State, unit: Unit): UnitStatusKind {
   if (isSkipped(report)) return unit === undefined || mayBeSkipped(unit.options, unit.isGlobal) ? 'skipped' : 'failed'
   // A global unit has no record of its end.
   const hasSucceeded = reason === undefined && (hasEnded || start?.outcome === 'ended')
-  if (hasSucceeded && (unit === undefined || isOneshot(unit))) return 'finished'
+  if (hasSucceeded && (unit === undefined || describeUnit(unit).isOneshot)) return 'finished'
   if (unit === undefined || isStoppedByOrder(report)) return 'stopped'
   const isLaunched = unit.currentState === 'launched'
   const isStartDue = report !== undefined && !isLaunched && (start ?? reason ?? hasEnded) === undefined
   if (isStartDue) return 'starting'
   // fleet reports no current state for a global unit.
   const hasRun = (isLaunched || unit.isGlobal) && job?.kind !== 'stop'
-  return hasRun && (isPlainOneshot(unit) || unit.hasActiveTrigger?.()) ? 'finished' : 'stopped'
+  return hasRun && (describeUnit(unit).endsAfterRun || unit.hasActiveTrigger?.()) ? 'finished' : 'stopped'
 }
 
 /** `order` stays in the report, so it may be an old restart of a unit that its target state has stopped since. */
@@ -194,15 +194,6 @@ const isStoppedByOrder = (report: State['report']): boolean =>
 
 const isSkipped = (report: State['report']): boolean =>
   report?.reason?.kind === 'condition' || report?.start?.outcome === 'skipped'
-
-const serviceSetting = ({ options }: Pick<FleetUnit, 'options'>, key: string): string =>
-  options.findLast(({ section, name }) => section === 'Service' && name === key)?.value ?? ''
-
-export const isOneshot = (unit: Pick<FleetUnit, 'options'>): boolean => serviceSetting(unit, 'Type') === 'oneshot'
-
-/** Whether a unit is a job: a oneshot that is inactive after its run. */
-export const isPlainOneshot = (unit: NonNullable<Unit>): boolean =>
-  isOneshot(unit) && parseBoolean(serviceSetting(unit, 'RemainAfterExit')) !== true
 
 function endOf({ activeState, loadState, report = {} }: State): UnitStatus['endedBy'] {
   const { reason, job, start, hasEnded } = report

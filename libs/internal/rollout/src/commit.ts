@@ -4,7 +4,7 @@
  */
 
 import { err, ok, type Result } from '@cluster/prelude'
-import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file/internal'
+import { describeUnit, readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file/internal'
 import type { Application, RevisionRecord, StoredApplication } from './application.ts'
 import { isBackupUnit } from './data/backup-set.ts'
 import type { RevisionCause } from './facts/cause.ts'
@@ -74,7 +74,7 @@ export function proposeApply(
     refusals.push({ kind: 'other-directory', application: name, groups: [...before.keys()].slice(0, 5) })
   if (failed !== undefined && !isRetry) {
     const failure = failed.failure && { unit: failed.failure.unit, reason: failed.failure.reason }
-    const mayPull = !isPull && content.groups.some((group) => group.text.includes('@sha256:'))
+    const mayPull = !isPull && content.groups.some(hasImageDigest)
     refusals.push({ kind: 'failed-before', revision: failed.number, failure, mayPull })
   }
   if (!isRestart && !(isStillRunning && failed) && wanted !== undefined && isCurrent(stored, content))
@@ -92,6 +92,9 @@ export function proposeApply(
   }
   return { proposal: { revision: withGenerations(content, generationOf), scale, cause }, refusals }
 }
+
+const hasImageDigest = ({ text }: RevisionGroup): boolean =>
+  describeUnit({ options: readOptionsOrEmpty(text) }).containers.some(({ hasDigest }) => hasDigest)
 
 /** The default of `rollback --to`: the good revision, or the last successful one before it if it is the newest. */
 export const rollbackTarget = (

@@ -5,13 +5,12 @@
 
 import { getOrCreate, groupBy } from '@cluster/prelude'
 import {
-  createsResource,
-  dataKey,
-  findDataPlaces,
+  describeUnit,
   listedUnits,
   parseFleetName,
   readOptionsOrEmpty,
   renderOptions,
+  renderProgram,
   type UnitOption,
 } from '@cluster/unit-file/internal'
 import type { StoredApplication } from './application.ts'
@@ -112,7 +111,10 @@ export function withKeptGroups(base: Revision, kept: readonly KeptGroup[]): Revi
     const named = new Set([...needed, ...listed('Unit', 'Wants')])
     for (const other of from?.revision.groups.filter(({ name }) => named.has(name) && !taken.has(name)) ?? []) {
       // An earlier build would put the earlier program under the same tag.
-      if (createsResource(optionsOf(other)) || (needed.includes(other.name) && !groups.has(other.name)))
+      if (
+        describeUnit({ options: optionsOf(other) }).createsResource ||
+        (needed.includes(other.name) && !groups.has(other.name))
+      )
         taken.set(other.name, { group: other, from })
     }
   }
@@ -163,12 +165,7 @@ function withLaggingInstances(group: RevisionGroup, stored: StoredApplication, u
 const isDowngrade = (has: Options, old: Options): boolean =>
   guardsData({ options: has }) && programOf(has) !== programOf(old)
 
-const programOf = (options: Options): string =>
-  renderOptions(
-    withoutSecretBinding(options).filter(
-      ({ section, name }) => section === 'Service' || name === 'FileSet' || name === 'X-Build',
-    ),
-  )
+const programOf = (options: Options): string => renderProgram(withoutSecretBinding(options))
 
 const parsedTexts = new WeakMap<RevisionGroup, Map<string, Options>>()
 
@@ -179,7 +176,8 @@ function optionsOf(group: RevisionGroup, unit?: string): Options {
   return getOrCreate(parsed, text, () => readOptionsOrEmpty(text))
 }
 
-const placesOf = (group: RevisionGroup): readonly string[] => findDataPlaces(group.name, optionsOf(group)).map(dataKey)
+const placesOf = (group: RevisionGroup): readonly string[] =>
+  describeUnit({ name: group.name, options: optionsOf(group) }).data.keys
 
 const newestFirst = ({ revisions }: StoredApplication) =>
   Array.from(revisions, ([number, revision]) => ({ number, revision })).sort((one, other) => other.number - one.number)

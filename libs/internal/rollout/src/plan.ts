@@ -3,7 +3,7 @@
 import { getOrCreate, groupBy, SetMultimap } from '@cluster/prelude'
 import {
   classifyUnitChange,
-  findLocalData,
+  describeUnit,
   findResourceUsers,
   listedUnits,
   parseFleetName,
@@ -365,7 +365,7 @@ function describeGroup({ name, source, text, replicas }: RevisionGroup, instance
     source,
     replicas,
     isGlobal: readRequirements(name, options).global ? true : undefined,
-    data: sticky ? findLocalData(options).map((data) => data.text) : undefined,
+    data: sticky ? describeUnit({ options }).data.declared.map((data) => data.text) : undefined,
     backup: schedule === undefined ? undefined : { schedule, mode },
     maxUnavailable: budget && ('count' in budget ? `${budget.count}` : `${budget.percent}%`),
     spare: hasSteps && maxSurge > 0 && replicas !== undefined ? 'first' : undefined,

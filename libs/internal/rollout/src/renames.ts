@@ -1,13 +1,6 @@
 /** Finds the units that must stop before a renamed one starts. See docs/decisions/042-homes-belong-to-data.md. */
 import { dataOverlaps } from '@cluster/scheduler/internal'
-import {
-  findDataKeys,
-  findFixedContainerNames,
-  findPublishedPorts,
-  parseFleetName,
-  readFleetSettings,
-  readRequirements,
-} from '@cluster/unit-file/internal'
+import { describeUnit, parseFleetName, readFleetSettings, readRequirements } from '@cluster/unit-file/internal'
 import type { NamedOptions } from './planner/group-order.ts'
 
 const homeUnitSuffix = '-data-home.service'
@@ -39,8 +32,8 @@ export function createPredecessorFinder(
     if (holders.length === 0) return []
     const { name, options } = unit
     const { global, machineOf } = readRequirements(name, options)
-    const had = running === undefined ? [] : findDataKeys(name, running.options)
-    const keys = global ? [] : findDataKeys(name, options).filter((key) => !had.includes(key))
+    const had = running === undefined ? [] : describeUnit({ name, options: running.options }).data.keys
+    const keys = global ? [] : describeUnit(unit).data.keys.filter((key) => !had.includes(key))
     // A unit that follows no other finds its port on another machine, while the old one serves.
     const own = running === undefined && machineOf.length > 0 ? portsOf(unit) : []
     const kept = running === undefined ? [] : containersOf(running)
@@ -56,16 +49,15 @@ export function createPredecessorFinder(
   }
 }
 
-const portsOf = ({ name, options }: NamedOptions): readonly string[] =>
-  !name.includes('@') &&
-  options.some(({ section }) => /^X-(?:Container|Pod|Kube)$/.test(section)) &&
-  !readRequirements(name, options).global
-    ? findPublishedPorts(name, options)
-    : []
+function portsOf(unit: NamedOptions): readonly string[] {
+  const { quadletType = '', publishedPorts } = describeUnit(unit)
+  const isSingle = !unit.name.includes('@') && !readRequirements(unit.name, unit.options).global
+  return isSingle && ['Container', 'Pod', 'Kube'].includes(quadletType) ? publishedPorts : []
+}
 
 /** With the instance, so that each instance of a renamed template replaces only its namesake. */
 const containersOf = ({ name, options }: NamedOptions): readonly string[] =>
-  findFixedContainerNames(name, options).map((container) => `${container}/${parseFleetName(name)?.instance}`)
+  describeUnit({ name, options }).containerNames.map((container) => `${container}/${parseFleetName(name)?.instance}`)
 
 const stickyDataOf = ({ name, options }: NamedOptions): readonly string[] =>
-  readFleetSettings(name, options).sticky === true ? findDataKeys(name, options) : []
+  readFleetSettings(name, options).sticky === true ? describeUnit({ name, options }).data.keys : []

@@ -2,6 +2,7 @@
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { compareByName, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
 import type { Unit } from '../model.ts'
+import { unitDataPolicy } from '../placement-settings.ts'
 import { withCompanions } from '../rules/companions.ts'
 import { isAnchored } from '../rules/constraints.ts'
 import { amountOf, freeAmount } from '../rules/resources.ts'
@@ -47,10 +48,9 @@ export function* findMoveGroups(
 }
 
 function mayLeave({ unit, machine }: UnitEntry): boolean {
-  const { settings, constraints, requirements } = unit
-  const keepsData = settings?.keepsData === true && settings.sticky !== false
+  const { constraints, requirements } = unit
   const isInTransit = machine !== unit.machine || constraints?.isSpare || constraints?.move?.from !== undefined
-  return !keepsData && !isAnchored(unit) && !isInTransit && requirements.machineId === undefined
+  return !unitDataPolicy(unit).isBound && !isAnchored(unit) && !isInTransit && requirements.machineId === undefined
 }
 
 /** Whether a machine is worth trying, whichever units it has. Only `false` is certain. */

@@ -43,7 +43,7 @@ export function findDataPlaces(unitName: string, options: readonly UnitOption[])
 }
 
 /** The `dataKey` of each place of a unit. */
-export const findDataKeys = (unitName: string, options: readonly UnitOption[]): readonly string[] =>
+const findDataKeys = (unitName: string, options: readonly UnitOption[]): readonly string[] =>
   findDataPlaces(unitName, options).map(dataKey)
 
 /** Data that all instances of a template would name alike, with the line that declares it. */

@@ -251,14 +251,6 @@ function completeHealthCheck(
   return port === undefined ? undefined : { ...check, port, intervalMs: intervalMs ?? 2000 }
 }
 
-/**
- * Whether a launched unit is healthy although an unmet `Condition…=` has skipped it. A oneshot may have nothing to do,
- * and a global unit may select its machines this way. Any other unit is meant to run, so a skip is a failure.
- */
-export const mayBeSkipped = (options: readonly UnitOption[], isGlobal: boolean | undefined): boolean =>
-  isGlobal === true ||
-  options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot'
-
 /** What a running unit needs to get from one text to another. `settings`: only the new file, and no new process. */
 export type UnitTextChange = 'none' | 'settings' | 'reload' | 'restart'
 

@@ -44,7 +44,7 @@ export const operatorBugs: readonly PlantedBug[] = [
   {
     name: 'skip-is-consent',
     about: 'a service that a condition has skipped counts as ready, and frees its share of the budget',
-    file: 'libs/unit-file/src/fleet/settings.ts',
+    file: 'libs/unit-file/src/fleet/describe-unit.ts',
     find: 'isGlobal === true ||',
     replace: 'true ||',
     promise: ['docs/writing-units.md', 'A skipped service has failed'],

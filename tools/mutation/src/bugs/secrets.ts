@@ -106,8 +106,8 @@ export const secretBugs: readonly PlantedBug[] = [
     about: 'a service gets no LoadCredential=',
     promise: ['docs/secrets.md', '`apply` adds `LoadCredential=`'],
     file: 'libs/internal/rollout/src/build/secrets.ts',
-    find: '!loaded.some(',
-    replace: 'loaded.some(',
+    find: '!loadsCredential(',
+    replace: 'loadsCredential(',
     test: ['libs/internal/rollout/src/build/secrets.test.ts'],
   },
   {

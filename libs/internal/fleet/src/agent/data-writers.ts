@@ -2,8 +2,7 @@
 import type { UnitFailureReason } from '@cluster/fleet-api'
 import { isPathWithin } from '@cluster/prelude'
 import { dataOverlaps } from '@cluster/scheduler/internal'
-import type { UnitOption } from '@cluster/unit-file/internal'
-import { findDataKeys } from '@cluster/unit-file/internal'
+import { describeUnit, type UnitOption } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { withCompanions } from '../registry/data-copies.ts'
@@ -23,7 +22,7 @@ export function createDataWriterTracker() {
       const before = runs.get(name)
       const options: readonly UnitOption[] | undefined = (unitTexts.get(hash) ?? units.get(name))?.options
       if (before !== undefined && (before.invocation === invocation || options === undefined)) now.set(name, before)
-      else if (options !== undefined) now.set(name, { invocation, keys: findDataKeys(name, options) })
+      else if (options !== undefined) now.set(name, { invocation, keys: describeUnit({ name, options }).data.keys })
     }
     runs = now
     return new Map(Array.from(now).flatMap(([name, { keys }]) => (keys.length === 0 ? [] : [[name, keys]])))

@@ -5,7 +5,7 @@
  */
 
 import type { UnitFailureReason } from '@cluster/fleet-api'
-import { hashProcessOptions, isMachineLacking } from '@cluster/unit-file/internal'
+import { describeUnit, hashProcessOptions, isMachineLacking } from '@cluster/unit-file/internal'
 import { classifyActiveState, type UnitRuntimeState } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
 import type { RegistryUnit } from '../registry/cluster-view.ts'
@@ -100,7 +100,7 @@ export const hasGlobalOneshotSucceeded = (
   isAdopted: boolean,
 ): boolean =>
   unit?.requirements.global === true &&
-  unit.options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot' &&
+  describeUnit(unit).isOneshot &&
   runtime.activeState === 'inactive' &&
   runtime.wasStopped !== true &&
   (hasRun(runtime) || (isAdopted && runtime.job === undefined))

@@ -2,7 +2,7 @@
 
 import type { AgentUnitReport, UnitFailureReason, UnitStartResult } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude'
-import { hashOptions, type UnitOption } from '@cluster/unit-file/internal'
+import { describeUnit, hashOptions, type UnitOption } from '@cluster/unit-file/internal'
 import { diagnose, explainContainerError, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
@@ -223,9 +223,8 @@ function wasStoppedUnobserved(input: StartOutcomeInput): boolean {
   const isAdopted = isTargetLaunched && launchedHash === state.hash && startId === undefined
   const isUnexplained = state.report?.job === undefined && state.report?.reason === undefined
   if (!isAdopted || !isUnexplained || state.activeState !== 'inactive') return false
-  return !options.some(
-    ({ name, value }) => /^(?:Exec)?Condition/.test(name) || (name === 'Type' && value === 'oneshot'),
-  )
+  const { hasCondition, isOneshot } = describeUnit({ options })
+  return !hasCondition && !isOneshot
 }
 
 const unobservedStopReason: UnitFailureReason = {

@@ -3,7 +3,7 @@
  * result is not enough: the start job of a `Type=simple` service is `done` as soon as the process is forked. Pure.
  */
 import { type UnitFailureReason, type UnitStartResult, unitStatusOf } from '@cluster/fleet-api'
-import type { UnitOption } from '@cluster/unit-file/internal'
+import { describeUnit, type UnitOption } from '@cluster/unit-file/internal'
 import { classifyActiveState, hasEnded } from '@cluster/unit-manager'
 import type { UnitState } from '../registry/codec.ts'
 
@@ -136,7 +136,7 @@ function checkJob(before: StartOutcomeCheck, input: StartOutcomeInput): StartOut
     if (job !== undefined && job.result !== 'done' && reason !== undefined) return result(failed)
     // An earlier fleetd process has started the unit.
     if (input.startId === undefined) return result(succeeded('up'))
-    return lacksReadiness(input.options) ? checkUptime(before, input) : result(succeeded('up'))
+    return describeUnit(input).lacksReadiness ? checkUptime(before, input) : result(succeeded('up'))
   }
   if (activeState === 'inactive' && loadState === 'loaded' && job?.result === 'done') return result(succeeded('ended'))
   if (reason !== undefined || activeState === 'failed' || loadState !== 'loaded') return result(failed)
@@ -172,11 +172,4 @@ function checkUptime(
   return nowMs >= failAtMs
     ? { key, run, firstExitAtMs, start: { status: 'failed', reason: restartLoop }, recheckAtMs: upAtMs }
     : { key, run, firstExitAtMs, start: pending, recheckAtMs: Math.min(upAtMs, failAtMs) }
-}
-
-/** Whether systemd calls the service active as soon as its process exists: see `Type=` in systemd.service(5). */
-function lacksReadiness(options: readonly UnitOption[]): boolean {
-  const service = options.filter(({ section }) => section === 'Service')
-  const type = service.findLast(({ name }) => name === 'Type')?.value ?? ''
-  return service.length > 0 && ['', 'simple', 'exec', 'idle'].includes(type)
 }

@@ -4,6 +4,7 @@
  * kept in the checkpoint.
  */
 import { isClusterError } from '@cluster/prelude'
+import { describeUnit } from '@cluster/unit-file/internal'
 import { hasEnded, type StoppedRequirement, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { Checkpoint, Checkpointer } from './checkpoint.ts'
@@ -56,7 +57,7 @@ export async function resumeStoppedUnits(
     const stored = view.units.get(unit)
     if (invocation === undefined || !hasEnded(activeState) || stored?.targetState !== 'launched') continue
     // A stop that comes between two runs of `Restart=` does not show in `wasStopped`.
-    const restarts = stored.options.some(({ name, value }) => name === 'Restart' && value !== 'no')
+    const { restarts } = describeUnit(stored)
     if (!(wasStopped || restarts) || stopPropagatingUnits(unit, stored.options).length === 0) continue
     const known = before[unit]?.invocation === invocation ? before[unit] : undefined
     const isOwnStop = job?.kind === 'stop' || (known !== undefined && known.requirement === undefined)

@@ -4,8 +4,7 @@
  *
  * @see docs/decisions/054-image-digests.md
  */
-import type { ApplicationPlan } from '@cluster/fleet-api'
-import { digestsAtOnceMax, resolversMax } from '@cluster/fleet-api'
+import { type ApplicationPlan, digestsAtOnceMax, resolversMax } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude'
 import {
   groupOf,
@@ -19,6 +18,7 @@ import {
 } from '@cluster/rollout'
 import { readPlacementSettings } from '@cluster/scheduler/internal'
 import {
+  describeUnit,
   mayRunContainers,
   readOptionsOrEmpty,
   readRequirements,
@@ -138,12 +138,12 @@ function findKnownDigests(
 
 /** Like `findImageTags`, but a container of the revision, or a `.image` unit that only pulls, is no source of images. */
 function createTagFinder({ groups }: Revision) {
-  const isPlainPull = ({ text }: RevisionGroup): boolean =>
-    /^ExecStart=\S+ image pull [^\s-]\S*$/m.test(text) &&
-    !/^(?:ImageTag|EnvironmentFile)=/m.test(text) &&
-    !providesOwnImages(readOptionsOrEmpty(text))
-  const isContainer = ({ text }: RevisionGroup): boolean => /^\[X-Container\]$/m.test(text)
-  const plain = new Set(groups.filter((group) => isContainer(group) || isPlainPull(group)).map(({ name }) => name))
+  const isPlain = ({ text }: RevisionGroup): boolean => {
+    const options = readOptionsOrEmpty(text)
+    const { quadletType, isPlainPull } = describeUnit({ options })
+    return quadletType === 'Container' || (isPlainPull && !providesOwnImages(options))
+  }
+  const plain = new Set(groups.filter(isPlain).map(({ name }) => name))
   return (group: string, options: readonly UnitOption[]) =>
     options.some(({ name }) => name === 'X-Build')
       ? []

@@ -5,6 +5,7 @@
 import { getOrCreate } from '@cluster/prelude'
 import { describeWait, groupOf, isUpdating, rebalanceCause, type StepRequest } from '@cluster/rollout'
 import { planRebalanceYielding } from '@cluster/scheduler/internal'
+import { describeUnit } from '@cluster/unit-file/internal'
 import { schedulableClusterState } from '../leader/placement/incremental-plan.ts'
 import { companionsOf } from '../leader/placement/placement-queries.ts'
 import { runOnMachine } from '../leader/rollout/runs.ts'
@@ -108,9 +109,8 @@ function createObjections(view: ClusterView): (unit: string) => string | undefin
   return (name) => {
     const unit = units.get(name)
     if (unit === undefined) return `there is no unit ${name}`
-    const { settings } = unit
     const { steps = [], spares = [] } = records.steps.get(groupOf(name)) ?? {}
-    if ((settings?.sticky ?? settings?.keepsData) === true) return `${name} keeps data on its machine`
+    if (describeUnit(unit).data.policy.isBound) return `${name} keeps data on its machine`
     if (isUpdating(records.application.get(records.owner.get(name) ?? '')?.state)) return `${name} is being updated`
     if (steps.length + spares.length > 0 || records.stepRequest.has(name)) return `${name} waits for another step`
     if (runOn(unit)?.isActivating) return `${name} is starting, or is a oneshot that runs`

@@ -1,13 +1,10 @@
 /** Reads from a view which machines have which data, and which homes no program has used yet. Pure. */
 import type { UnitFailureReason } from '@cluster/fleet-api'
-import { isOneshot } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude'
 import { isHomeUnit } from '@cluster/rollout'
 import type { Unit } from '@cluster/scheduler'
-import type { DataCopy } from '@cluster/scheduler/internal'
-import { indexCompanions } from '@cluster/scheduler/internal'
-import type { UnitOption } from '@cluster/unit-file/internal'
-import { isFailureBeforeProgram } from '@cluster/unit-file/internal'
+import { type DataCopy, indexCompanions } from '@cluster/scheduler/internal'
+import { describeUnit, isFailureBeforeProgram, type UnitOption } from '@cluster/unit-file/internal'
 import { hasEnded } from '@cluster/unit-manager'
 import type { UnitState } from './codec.ts'
 import type { DecodedValuesByKind } from './keys.ts'
@@ -75,11 +72,11 @@ export function firstStartOf(view: DataCopiesView, name: string): 'pending' | 'f
 }
 
 /** `apply` also makes units sticky that only hold the place of others: volumes, networks, and its own home unit. */
-const mayWriteData = ({ name, options, settings }: UnitWithOptions): boolean =>
-  settings?.keepsData === true ||
-  (settings?.sticky === true &&
-    !isHomeUnit(name) &&
-    !options.some(({ section }) => /^X-(?:Container|Pod|Volume|Network|Image|Build)$/.test(section)))
+function mayWriteData(unit: UnitWithOptions): boolean {
+  const { data, quadletType } = describeUnit(unit)
+  const showsAllItsData = quadletType !== undefined && quadletType !== 'Kube' && quadletType !== 'Artifact'
+  return data.declared.length > 0 || (unit.settings?.sticky === true && !isHomeUnit(unit.name) && !showsAllItsData)
+}
 
 /** Why a unit does not run. While the agent retries a start, only the start's result has the reason. */
 export const failureOf = (state: UnitState | undefined): UnitFailureReason | undefined =>
@@ -96,4 +93,4 @@ function hasRunProgram(state: UnitState): boolean {
 /** A service that is still activating has served nobody. A oneshot does all its work in that state. */
 const mayRunProgram = (unit: UnitWithOptions, state: UnitState): boolean =>
   state.activeState === 'active' ||
-  (isOneshot(unit) && !hasEnded(state.activeState) && !isFailureBeforeProgram(failureOf(state)))
+  (describeUnit(unit).isOneshot && !hasEnded(state.activeState) && !isFailureBeforeProgram(failureOf(state)))

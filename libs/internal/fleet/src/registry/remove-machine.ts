@@ -3,7 +3,7 @@ import { trustStoreKeyPaths } from '@cluster/auth/internal'
 import type { Kv, KvEntry } from '@cluster/kv'
 import { assert } from '@cluster/prelude'
 import { architectureKey, replacedMachineId } from '@cluster/scheduler/internal'
-import { readAtMostOneFromText, readOptionsOrEmpty } from '@cluster/unit-file/internal'
+import { describeUnit, readAtMostOneFromText, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { forEachLimited } from '../for-each-limited.ts'
 import { claimTtlSeconds } from './claim-writes.ts'
 import { decodeCompletionRecord, decodeUnitState } from './codec.ts'
@@ -164,7 +164,7 @@ async function readUnitText(kv: Kv, keyspace: Keyspace, unit: string, signal: Ab
 /** A second run of a one-time job can do harm, while `fleetctl start` overrides a false report of its end. */
 async function isOneshot(kv: Kv, keyspace: Keyspace, unit: string, signal: AbortSignal | undefined): Promise<boolean> {
   const options = readOptionsOrEmpty((await readUnitText(kv, keyspace, unit, signal)) ?? '')
-  return options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot'
+  return describeUnit({ options }).isOneshot
 }
 
 /** Whether the entry places a unit on the machine, or gives a global unit a text on it. */

@@ -3,7 +3,7 @@
 import { groupBy } from '@cluster/prelude'
 import type { Machine } from '@cluster/scheduler'
 import { architectureKey, unitFromStoredText } from '@cluster/scheduler/internal'
-import { renderOptions } from '@cluster/unit-file/internal'
+import { findPrograms, renderOptions } from '@cluster/unit-file/internal'
 import { isEligibleMachine } from '../eligibility.ts'
 import { type Draft, withLines } from './draft.ts'
 import { streamOfContent } from './large-file.ts'
@@ -79,23 +79,19 @@ const foreignSystems = [
  *
  * @param root the directory that stands for `${FLEET_FILES}` in the draft
  */
-export function findPrograms({ options }: Draft, root: string, tree: SourceTree) {
-  const command = new RegExp(`^([-@:+!]*)"?${root}/([^\\s"]+)`)
-  const found = options.flatMap(({ name, value }) => {
-    const [, prefix = '', path] = (name.startsWith('Exec') && command.exec(value)) || []
-    return path === undefined ? [] : { prefix, path }
-  })
-  return [...groupBy(found, ({ path }) => path)].flatMap(([path, uses]) => {
+export function findShippedPrograms({ options }: Draft, root: string, tree: SourceTree) {
+  const found = findPrograms(options).filter(({ path }) => path.startsWith(`${root}/`))
+  return [...groupBy(found, ({ path }) => path.slice(root.length + 1))].flatMap(([path, uses]) => {
     const entry = tree.get(path)
-    return entry?.kind === 'file' ? { path, entry, isOptional: uses.every(({ prefix }) => prefix.includes('-')) } : []
+    return entry?.kind === 'file' ? { path, entry, isOptional: uses.every(({ isOptional }) => isOptional) } : []
   })
 }
 
-/** The needs of the programs of {@link findPrograms} without which the unit fails. */
+/** The needs of the programs of {@link findShippedPrograms} without which the unit fails. */
 export function findProgramNeeds(draft: Draft, root: string, context: ArchitectureContext): readonly PlatformNeed[] {
   const isEmulated = () =>
     unitFromStoredText(draft.name, renderOptions(draft.options)).requirements.metadata.has(architectureKey)
-  return findPrograms(draft, root, context.tree).flatMap(({ path, entry, isOptional }) => {
+  return findShippedPrograms(draft, root, context.tree).flatMap(({ path, entry, isOptional }) => {
     const head = new Uint8Array(20)
     if (isOptional || entry.sizeBytes < head.length) return []
     const stream = entry.stream ?? streamOfContent(entry.read)

@@ -1,7 +1,7 @@
 /** Adds an ordinary timer and a oneshot for each set of companions with `Backup=`. See docs/backups.md. */
 import { groupBy } from '@cluster/prelude'
 import {
-  findDataPlaces,
+  describeUnit,
   parseCalendar,
   readBackupSettings,
   readFleetSettings,
@@ -45,7 +45,7 @@ function backupUnitsOf(set: readonly PlacedDraft[], { lineOf, problems }: Contex
 
   const { name, options, path } = owner
   const { schedule = '' } = settingsOf(owner)
-  const places = set.flatMap((draft) => findDataPlaces(draft.name, draft.options))
+  const places = set.flatMap((draft) => describeUnit(draft).data.places)
   const excludes = set.flatMap((draft) => settingsOf(draft).excludes.map((word) => ({ draft, word })))
   const comparable = (draft: PlacedDraft): string => JSON.stringify({ ...settingsOf(draft), excludes: [] })
   if (parseCalendar(schedule) === undefined) {
@@ -80,7 +80,13 @@ function backupUnitsOf(set: readonly PlacedDraft[], { lineOf, problems }: Contex
   const job = backupJobOf(name)
   const timer = job.replace(/service$/, 'timer')
   const peer = name.replace('@.', '@%i.')
-  const added = { path, needs: [], keepsData: false, isAnchored: true, companions: [...owner.companions, job, timer] }
+  const added = {
+    path,
+    needs: [],
+    staysWithData: false,
+    isAnchored: true,
+    companions: [...owner.companions, job, timer],
+  }
   return [
     { ...added, name: job, options: readOptionsOrEmpty(serviceText(peer)) },
     { ...added, name: timer, options: readOptionsOrEmpty(timerText(peer, schedule)) },

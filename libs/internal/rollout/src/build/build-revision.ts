@@ -5,10 +5,11 @@ import { checkUnit } from '@cluster/unit-file'
 import {
   applicationKey,
   type ClusterUnits,
+  describeUnit,
   findLoadOnlyUnits,
   findSourceLine,
   hasFleetKey,
-  hashOptions,
+  hashServiceSection,
   isError,
   isResourceUnit,
   parseFleetName,
@@ -189,17 +190,16 @@ function withWeakResourceDependencies(drafts: readonly PlacedDraft[]): readonly 
     // A build keeps its tag, so its hash is what gives the containers a new text, and with that their own steps.
     const builds = [...resources]
       .filter(({ path }) => path.endsWith('.build'))
-      .map(({ options }) => `X-Build=${hashOptions(options.filter(({ section }) => section === 'Service'))}`)
+      .map(({ options }) => `X-Build=${hashServiceSection(options)}`)
     const options = draft.options.map((option) => (resourceOf(option) ? { ...option, name: 'Wants' } : option))
     return withLines(withFirstCommands({ ...draft, options }, checks), 'Unit', builds)
   })
 }
 
 /** The command that fails if a unit has not created its volume: podman would create a missing one without its options. */
-function volumeCheckOf({ options }: Draft): readonly string[] {
-  const start = options.findLast(({ name }) => name === 'ExecStart')?.value ?? ''
-  const [, podman, volume] = /^-?(.*?) volume create (?:.* )?(\S+)$/.exec(start) ?? []
-  return volume === undefined ? [] : [`${podman} volume exists ${volume}`]
+function volumeCheckOf(draft: Draft): readonly string[] {
+  const volume = describeUnit(draft).createdVolume
+  return volume === undefined ? [] : [`${volume.client} volume exists ${volume.name}`]
 }
 
 type Instances = { readonly replicas: number | undefined; readonly named: readonly string[] }

@@ -1,9 +1,11 @@
 /** The defaults of `apply`. They are written into the stored text, so that a unit has one reading. */
 
 import {
+  type DataPolicy,
+  dataPolicyOf,
+  describeUnit,
   fileSetsDirectory,
   findImpliedNeeds,
-  findLocalData,
   hasFleetKey,
   readAtMostOne,
   readFleetSettings,
@@ -16,7 +18,8 @@ const instanceFile = new RegExp(`${fileSetsDirectory}/[^\\s:,]*%[inN]`)
 
 /** Adds the settings for updates and recovery that the unit does not have itself. */
 export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefined): Draft {
-  const { name, options, keepsData, isAnchored } = draft
+  const { name, options, isAnchored } = draft
+  const policy = ownDataPolicy(draft)
   const { global } = readRequirements(name, options)
   const { ports, sticky, recover } = readFleetSettings(name, options)
   // A spare would wait for an instance of another template that nothing creates.
@@ -26,31 +29,25 @@ export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefi
   )
   // It would also lack its file, such as `%i.env`.
   const needsFile = options.some(({ value }) => instanceFile.test(value))
-  const isSingular = keepsData || sticky === true || readAtMostOne(name, options) !== undefined
+  const isSingular = policy.isBound || sticky === true || readAtMostOne(name, options) !== undefined
   const canHaveSpare =
     replicas !== undefined && ports.length > 0 && !(global || isSingular || needsInstance || needsFile)
-  // A global unit is never sticky, but has its data on each of its machines.
-  const hasData = keepsData || (global && sticky !== false && findLocalData(options).length > 0)
   const defaults = {
     MaxUnavailable: '1',
     MaxSurge: canHaveSpare ? '1' : undefined,
-    AutoRollback: keepsData ? 'no' : 'yes',
-    Recover: hasData ? 'on-failure' : isAnchored || global ? 'restart' : 'move',
+    AutoRollback: policy.haltsByDefault ? 'no' : 'yes',
+    Recover: policy.mayStartSlowly ? 'on-failure' : isAnchored || global ? 'restart' : 'move',
     Spread: global ? undefined : 'machine',
   }
-  const isSpared = hasData && recover !== 'restart' && hasDefaultStartTimeout(draft)
+  const isSpared = policy.mayStartSlowly && recover !== 'restart' && describeUnit(draft).hasDefaultStartTimeout
   return withMissingKeys(isSpared ? withLines(draft, 'Service', ['TimeoutStartSec=infinity']) : draft, defaults)
 }
 
-/** Whether systemd waits for the program to become ready, and would kill it for a slow start that the file does not limit. */
-function hasDefaultStartTimeout({ options }: Draft): boolean {
-  const setting = (key: string) => options.findLast(({ section, name }) => section === 'Service' && name === key)?.value
-  // With `--sdnotify=conmon`, a container is ready for systemd as soon as it exists.
-  const reportsReadiness =
-    /^(?:notify|notify-reload|forking|dbus)$/.test(setting('Type') ?? '') &&
-    !setting('ExecStart')?.includes('--sdnotify=conmon')
-  const isAwaited = reportsReadiness || (Boolean(setting('ExecStartPost')) && setting('Type') !== 'oneshot')
-  return isAwaited && (setting('TimeoutStartSec') ?? setting('TimeoutSec')) === undefined
+/** The policy for the data that the unit has itself. `apply` also makes a unit sticky that only leads others with data. */
+function ownDataPolicy(draft: PlacedDraft): DataPolicy {
+  const { declared, policy } = describeUnit(draft).data
+  if (readRequirements(draft.name, draft.options).global && declared.length > 0) return policy
+  return dataPolicyOf({ hasData: declared.length > 0, sticky: draft.staysWithData, isGlobal: false })
 }
 
 /** Adds the `Memory=` and `CPU=` that the unit's limits imply, unless it has them. Neither restarts a process. */

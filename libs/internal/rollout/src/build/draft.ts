@@ -1,6 +1,6 @@
 /** A unit on its way from the user's files to the stored text. */
 
-import type { FolderUnit, UnitOption } from '@cluster/unit-file/internal'
+import { type FolderUnit, prependCommands, type UnitOption } from '@cluster/unit-file/internal'
 
 /** One unit file with its drop-ins: a single unit, a template, or an instance that has a file or drop-ins. */
 export type Draft = FolderUnit & {
@@ -19,11 +19,10 @@ export function withLines<Unit extends Draft>(draft: Unit, section: string, line
 }
 
 /** Adds `ExecStartPre=` commands that run before the unit's own. */
-export function withFirstCommands<Unit extends Draft>(draft: Unit, commands: readonly string[]): Unit {
-  const first = draft.options.findIndex(({ section }) => section === 'Service')
-  const added = commands.map((value) => ({ section: 'Service', name: 'ExecStartPre', value }))
-  return { ...draft, options: draft.options.toSpliced(first, 0, ...added) }
-}
+export const withFirstCommands = <Unit extends Draft>(draft: Unit, commands: readonly string[]): Unit => ({
+  ...draft,
+  options: prependCommands(draft.options, commands),
+})
 
 export const isFleetKey = ({ section, name }: UnitOption, key: string): boolean => section === 'X-Fleet' && name === key
 

@@ -3,8 +3,9 @@
 import { isPathWithin } from '@cluster/prelude'
 import {
   decodeBytes,
+  describeUnit,
   filesPlaceholder,
-  findLocalData,
+  findEnvironmentFiles,
   isQuadletFile,
   type LocalFile,
   localPathsOf,
@@ -17,7 +18,7 @@ import {
 } from '@cluster/unit-file/internal'
 import { type FileEntry, fileSetDirectory, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
-import { findProgramNeeds, findPrograms, type KnownMachine, withArchitecture } from './architecture.ts'
+import { findProgramNeeds, findShippedPrograms, type KnownMachine, withArchitecture } from './architecture.ts'
 import { type BlobCollector, isLargeSource, readShareable } from './blob-collector.ts'
 import { type Draft, withFirstCommands, withLines } from './draft.ts'
 import { encodeFileSet } from './encoding.ts'
@@ -52,8 +53,8 @@ type FileContext = {
  * unit mounts writable is data: it stays below `place`, and is seeded before each start.
  */
 export function attachFiles(drafts: readonly Draft[], context: FileContext): readonly Draft[] {
-  const data = drafts.flatMap(({ options }) =>
-    findLocalData(options).flatMap(({ source = '' }) =>
+  const data = drafts.flatMap((draft) =>
+    describeUnit(draft).data.declared.flatMap(({ source = '' }) =>
       localPathsOf({ text: source.replaceAll(' ', '\\x20') }, context.place),
     ),
   )
@@ -99,7 +100,7 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: U
   const paths = [...found.flatMap(({ entries }) => entries.map(({ path }) => path)), ...images.directories]
   if (problems.length === before) problems.push(...checkReferences(draft, text, shipped, paths, lineOf))
   problems.push(...checkPrograms(draft, context))
-  problems.push(...shipped.flatMap((path) => checkIfEnvironmentFile(text, path, context)))
+  problems.push(...shipped.flatMap((path) => checkIfEnvironmentFile(draft, path, context)))
   const seeds = relative.filter(isData).flatMap((path) => collectSeeds(draft, path, context))
   if (seeds.length > 0) {
     const script = renderSeedScript(place, new Map(seeds))
@@ -187,12 +188,11 @@ function collect({ path, entries, at }: Named, { collector, usesArchives }: File
 
 /** Warns of passwords in a shipped file, if the unit's text reads it as an env file. */
 function checkIfEnvironmentFile(
-  text: string,
+  { options }: Draft,
   written: string,
   { application, tree, expand }: UnitContext,
 ): readonly SourceProblem[] {
-  const named = text.match(/(?<=--env-file[ =]|^EnvironmentFile=-?)\/\S+/gm) ?? []
-  if (!named.some((path) => path.endsWith(`/${written}`))) return []
+  if (!findEnvironmentFiles(options).some((path) => path.endsWith(`/${written}`))) return []
   return expand(written).flatMap((path) => {
     const entry = tree.get(path)
     const content = entry && readShareable(path, entry)
@@ -231,7 +231,7 @@ function checkReferences(
 
 /** Warns of a program without its execute bit, which archives and the artifacts of CI systems often lose. */
 const checkPrograms = (draft: Draft, { tree, lineOf }: FileContext): readonly SourceProblem[] =>
-  findPrograms(draft, pendingFileSetDirectory, tree)
+  findShippedPrograms(draft, pendingFileSetDirectory, tree)
     .filter(({ entry }) => entry.isExecutable === false)
     .map(({ path }) =>
       warningAt(lineOf(draft, `/${path}`), `${path} is not executable, so it cannot start`, `run: chmod +x ${path}`),

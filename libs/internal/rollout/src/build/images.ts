@@ -1,10 +1,9 @@
 /** Takes the images that a unit runs as `oci:${FLEET_FILES}/DIRECTORY` into its file set. See docs/own-program.md. */
 
 import {
-  type ContainerRunCommand,
+  describeUnit,
   escapeVariables,
   filesPlaceholder,
-  findContainerRunCommands,
   imageLoadCommand,
   isQuadletFile,
   quoteWord,
@@ -12,6 +11,7 @@ import {
   readsOciDirectories,
   shippedImageDirectory,
   shippedImageName,
+  type UnitContainer,
 } from '@cluster/unit-file/internal'
 import type { FileEntry } from '../revision.ts'
 import type { PlatformNeed } from './architecture.ts'
@@ -39,13 +39,7 @@ export type AttachedImages = {
 
 /** @param root the directory that stands for `${FLEET_FILES}` in the draft */
 export function attachImages(draft: Draft, root: string, context: ImageContext): AttachedImages {
-  const runs = draft.options.flatMap(({ section, name, value }) => {
-    if (section !== 'Service' || !name.startsWith('ExecStart')) return []
-    // The load needs the rights of the command that runs the container.
-    const rights = /^[-@:]*(\+|!*)/.exec(value)?.[1] ?? ''
-    const found = findContainerRunCommands(value.replaceAll('\\\n', ' '), ['run', 'create'])
-    return found.filter(({ image }) => image.startsWith('oci:')).map((run) => ({ ...run, rights }))
-  })
+  const runs = describeUnit(draft).containers.filter(({ image }) => image.startsWith('oci:'))
   if (isQuadletFile(draft.path) && runs.some(({ image }) => !/^oci:[/%$]/.test(image))) {
     const remedy = `write Image=oci:${filesPlaceholder}/PATH, with the path in the application's directory`
     context.problems.push(errorAt(context.lineOf(draft, 'oci:'), 'podman cannot find a relative oci: path', remedy))
@@ -66,9 +60,10 @@ export function attachImages(draft: Draft, root: string, context: ImageContext):
       const name = readsOciDirectories(run.client) ? `oci:${root}/${path}` : shippedImageName(`${root}/${path}`)
       return text.replaceAll(new RegExp(`${run.image.replace(/\W/g, '\\$&')}(?![\\w./-])`, 'g'), name)
     }, value)
-  const loads = images.map(({ run: { client, rights }, path }) => {
+  // The load needs the privileges of the command that runs the container.
+  const loads = images.map(({ run: { client, privileges }, path }) => {
     const [shell, flag, script = '', ...args] = imageLoadCommand(client, `${root}/${path}`)
-    return `${rights}${shell} ${flag} '${escapeVariables(script)}' ${args.map(quoteWord).join(' ')}`
+    return `${privileges}${shell} ${flag} '${escapeVariables(script)}' ${args.map(quoteWord).join(' ')}`
   })
   const options = draft.options.map((option) => ({ ...option, value: renamed(option.value) }))
   return {
@@ -82,7 +77,7 @@ export function attachImages(draft: Draft, root: string, context: ImageContext):
 const saveRemedy = (path: string): string => `write it with "fleetctl image save IMAGE ${path}", in the directory`
 
 function collectImage(
-  run: ContainerRunCommand,
+  run: UnitContainer,
   path: string,
   at: SourceLine,
   { tree, collector, problems }: ImageContext,
@@ -118,12 +113,12 @@ function collectImage(
   return { files, need: { what: `the image ${path}/`, architectures, at, remedy } }
 }
 
-function findRefusal(run: ContainerRunCommand, path: string, { images, files }: OciLayout): FileRefusal | undefined {
+function findRefusal(run: UnitContainer, path: string, { images, files }: OciLayout): FileRefusal | undefined {
   if (!images.some(({ os }) => os === 'linux'))
     return { why: `the image ${path}/ is for ${images[0]?.os}`, remedy: 'build it for Linux, and save it again' }
   if (images.length > 1 && !readsOciDirectories(run.client))
     return { why: `the image ${path}/ has several platforms, which only podman can load`, remedy: saveRemedy(path) }
-  if (run.options.some((word) => /io\.containers\.autoupdate=(?:registry|image)$/.test(word)))
+  if (run.isAutoUpdated)
     return { why: `podman cannot update the image ${path}/ from a registry`, remedy: 'remove AutoUpdate=' }
   const [closed] = [...files.values()].flatMap(({ entry }) => (entry.kind === 'file' && entry.privateAt) || [])
   if (closed === undefined) return undefined

@@ -11,9 +11,8 @@ import {
   checkColocation,
   colocationLines,
   containerNameAsPort,
-  findFixedContainerNames,
-  findLocalData,
-  findPublishedPorts,
+  describeUnit,
+  findMainCommands,
   findStickyUnits,
   hasFleetKey,
   isQuadletFile,
@@ -38,8 +37,8 @@ import { areStoredCompanions, createSharerFinder } from './shared-data.ts'
 export type PlacedDraft = Draft & {
   /** The groups that share its machine, with its own. */
   readonly companions: readonly string[]
-  /** It has data of its own. */
-  readonly keepsData: boolean
+  /** It is sticky for data of its own, and not only as the leader of its companions. */
+  readonly staysWithData: boolean
   /** It cannot leave its machine, because it or a companion has data there. */
   readonly isAnchored: boolean
 }
@@ -77,10 +76,10 @@ export function placeDrafts(given: readonly Draft[], context: PlacementContext):
       // An instance with a file of its own may differ from its template in its data and in `Sticky=`.
       const isOwn = draft.name !== name && !global.has(name) && (sticky.length === 0 || hasFleetKey(draft, 'Sticky'))
       if (!isOwn) return { ...withLines(draft, 'X-Fleet', [...lines, ...sticky]), ...facts }
-      const keepsData = findStickyUnits([draft]).size > 0
+      const staysWithData = findStickyUnits([draft]).size > 0
       const own = stickyLines([draft], draft.name).get(draft.name) ?? []
-      const isAnchored = keepsData || facts.isAnchored
-      return { ...withLines(draft, 'X-Fleet', [...lines, ...own]), ...facts, keepsData, isAnchored }
+      const isAnchored = staysWithData || facts.isAnchored
+      return { ...withLines(draft, 'X-Fleet', [...lines, ...own]), ...facts, staysWithData, isAnchored }
     }),
   )
 }
@@ -92,7 +91,7 @@ type GroupPlacement = Omit<PlacedDraft, keyof Draft> & {
   readonly sticky: readonly string[]
 }
 
-const unplaced = { sticky: [], companions: [], keepsData: false, isAnchored: false } as const
+const unplaced = { sticky: [], companions: [], staysWithData: false, isAnchored: false } as const
 
 function placeTogether(
   tied: readonly Draft[],
@@ -120,7 +119,7 @@ function placeTogether(
     ],
     sticky: sticky.get(unit.name) ?? [],
     companions,
-    keepsData: withData.has(unit.name),
+    staysWithData: withData.has(unit.name),
     isAnchored: companions.some((name) => withData.has(name)),
   }))
 }
@@ -159,9 +158,7 @@ function inlineInstanceResources(drafts: readonly Draft[]): readonly Draft[] {
     .map((draft) => {
       const own = inlined.filter(({ name }) => draft.needs.includes(name))
       const isOwn = (unit: string): boolean => own.some(({ name }) => name === unit)
-      const commands = own
-        .flatMap(({ options }) => options.filter(({ name }) => /^ExecStart(?:Post)?$/.test(name)))
-        .map(({ value }) => value)
+      const commands = own.flatMap(({ options }) => findMainCommands(options))
       const options = draft.options.filter(({ section, value }) => section !== 'Unit' || !isOwn(value))
       return withFirstCommands({ ...draft, options, needs: draft.needs.filter((name) => !isOwn(name)) }, commands)
     })
@@ -354,7 +351,9 @@ function sharedData(unit: Draft, all: readonly Draft[]): readonly string[] {
     !/%|^\/etc\//.test(source) && [` ${source}:`, ` ${source}/`, `=${source},`].some((word) => text.includes(word))
   return all
     .filter((other) => other !== unit && isQuadletFile(other.path) && findStickyUnits([other]).size > 0)
-    .filter(({ options }) => findLocalData(options).some(({ source }) => source !== undefined && isMounted(source)))
+    .filter((other) =>
+      describeUnit(other).data.declared.some(({ source }) => source !== undefined && isMounted(source)),
+    )
     .map(({ name }) => name)
 }
 
@@ -403,8 +402,8 @@ function companionPortLines(followers: readonly Draft[]): readonly string[] {
     ...readFleetSettings(name, options).ports.flatMap(({ port, protocol }) =>
       port === 'auto' ? [] : `${port}/${protocol}`,
     ),
-    ...findPublishedPorts(name, options),
-    ...findFixedContainerNames(name, options).map(containerNameAsPort),
+    ...describeUnit({ name, options }).publishedPorts,
+    ...describeUnit({ name, options }).containerNames.map(containerNameAsPort),
   ])
   return ports.length === 0 ? [] : [`CompanionPorts=${[...new Set(ports)].sort().join(' ')}`]
 }

@@ -2,6 +2,7 @@
 import {
   isLoginSecret,
   isPlainSecret,
+  loadsCredential,
   parseEnvironmentFile,
   readFleetSettings,
   relaxedEscapeWordSyntax,
@@ -26,9 +27,8 @@ export const restoreSecretsPlaceholder = (text: string): string =>
 /** Gives a service a `LoadCredential=` for each secret, unless it loads a credential of that name itself. */
 export function withCredentials(draft: Draft): Draft {
   if (!draft.name.endsWith('.service')) return draft
-  const loaded = draft.options.filter(({ section, name }) => section === 'Service' && name === 'LoadCredential')
   const names = new Set(readFleetSettings('', draft.options).secrets.map(({ name }) => name))
-  const missing = [...names].filter((name) => !loaded.some(({ value }) => value.startsWith(`${name}:`)))
+  const missing = [...names].filter((name) => !loadsCredential(draft.options, name))
   return withLines(
     draft,
     'Service',

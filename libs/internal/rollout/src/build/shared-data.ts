@@ -1,9 +1,10 @@
 /** Finds the units of an application that mean the same data when they name the same volume, state directory or path. */
-import { type Draft, isInstantiated } from './draft.ts'
-import { groupOf } from '../steps.ts'
-import { createdResourceName, findDataKeys, findStickyUnits, readRequirements, type ClusterUnits } from '@cluster/unit-file/internal'
-import { areKeptApart, dataOverlaps } from '@cluster/scheduler/internal'
+
 import { groupBy, isPathWithin } from '@cluster/prelude'
+import { areKeptApart, dataOverlaps } from '@cluster/scheduler/internal'
+import { type ClusterUnits, describeUnit, findStickyUnits, readRequirements } from '@cluster/unit-file/internal'
+import { groupOf } from '../steps.ts'
+import { type Draft, isInstantiated } from './draft.ts'
 
 /** Whether `MachineOf=` leads from both units, as the cluster has them, to a common one. */
 export function areStoredCompanions(one: string, other: string, cluster: ClusterUnits): boolean {
@@ -25,8 +26,8 @@ export function areStoredCompanions(one: string, other: string, cluster: Cluster
 export function createSharerFinder(all: readonly Draft[], cluster: ClusterUnits): (unit: Draft) => readonly string[] {
   const sticky = findStickyUnits(all)
   const keysOf = (name: string, options: Draft['options'] = []): readonly string[] => {
-    const created = createdResourceName(options, 'volume')
-    return created === undefined ? findDataKeys(name, options) : [`volume:${created}`]
+    const { createdVolume, data } = describeUnit({ name, options })
+    return createdVolume === undefined ? data.keys : [`volume:${createdVolume.name}`]
   }
   const users = all
     .filter(({ name, path }) => sticky.has(name) || path.endsWith('.volume'))

@@ -6,10 +6,9 @@ import {
   type DataPlace,
   dataKey,
   dataName,
-  findDataPlaces,
+  describeUnit,
   parseFleetName,
   readBackupSettings,
-  readVolumeCreation,
 } from '@cluster/unit-file/internal'
 import * as v from 'valibot'
 import type { Stored } from '../facts/fact.ts'
@@ -99,14 +98,14 @@ export function readBackupSet(
   if (owner === undefined) return undefined
   const excludes = members.flatMap(({ name, options }) => readBackupSettings(name, options).excludes.map(excludedKey))
   const uses = members.flatMap((member) =>
-    findDataPlaces(member.name, member.options).map((place) => ({ member, place, key: dataKey(place) })),
+    describeUnit(member).data.places.map((place) => ({ member, place, key: dataKey(place) })),
   )
   const isExcluded = (key: string): boolean => excludes.some((exclude) => isPathWithin(key, exclude))
   const included = uses.filter(({ key }) => !isExcluded(key))
   const outermost = included.filter(
     ({ key }, index) => !included.some((other, at) => (other.key === key ? at < index : isPathWithin(key, other.key))),
   )
-  const creations = members.flatMap(({ name, options }) => readVolumeCreation(name, options))
+  const creations = members.flatMap((member) => describeUnit(member).volumeCreations)
   const places = outermost.map(
     ({ place, key }): BackedUpPlace => ({
       place,

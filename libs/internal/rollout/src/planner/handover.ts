@@ -2,14 +2,13 @@
 
 import { isPathWithin } from '@cluster/prelude'
 import { dataOverlaps } from '@cluster/scheduler/internal'
-import { createsResource, findDataKeys, triggeredUnitName } from '@cluster/unit-file/internal'
+import { describeUnit, triggeredUnitName } from '@cluster/unit-file/internal'
 import { createPredecessorFinder } from '../renames.ts'
 import { groupOf } from '../steps.ts'
 import type { NamedOptions } from './group-order.ts'
 import type { GroupProgress } from './group-progress.ts'
 import type { StoredUnit, UnitText } from './observation.ts'
 import type { Round } from './round.ts'
-import { isJob } from './unit-text.ts'
 
 /** What a group waits for before it gets its goal. */
 export type Handover = {
@@ -40,7 +39,7 @@ export function findHandovers(
   const changed = wanted.filter(({ hash, running }) => running?.hash !== hash)
   const givenUp = changed.flatMap(({ name, options, running }) => {
     const had = (running?.settings?.sticky && running.settings.dataKeys) || []
-    const kept = had.length === 0 ? [] : findDataKeys(name, options)
+    const kept = had.length === 0 ? [] : describeUnit({ name, options }).data.keys
     return had
       .filter((data) => !kept.some((key) => isPathWithin(data, key)))
       .map((data) => ({ data, group: groupOf(name) }))
@@ -56,7 +55,7 @@ export function findHandovers(
   const handovers = new Map<string, Handover>()
   for (const unit of active.length + givenUp.length === 0 ? [] : changed) {
     const group = groupOf(unit.name)
-    const taken = findDataKeys(unit.name, unit.options).filter(
+    const taken = describeUnit(unit).data.keys.filter(
       (key) => !unit.running?.settings?.dataKeys?.some((had) => isPathWithin(key, had)),
     )
     const before = handovers.get(group)
@@ -83,7 +82,7 @@ export function findHandovers(
 }
 
 /** The oneshots that create a volume, a network or an image do not count. */
-const isUserJob = (text: UnitText): boolean => isJob(text) && !createsResource(text.options)
+const isUserJob = (text: UnitText): boolean => describeUnit(text).role === 'job'
 
 /** Whether a job runs, is about to, or is being stopped. One that has ended stays, or a rollback would run it again. */
 function isUnfinished({ cluster }: Round, unit: StoredUnit): boolean {

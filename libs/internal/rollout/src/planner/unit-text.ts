@@ -2,14 +2,15 @@
 import { getOrCreate } from '@cluster/prelude'
 import {
   classifyUnitChange,
+  describeUnit,
   type FleetRequirements,
   type FleetSettings,
-  findLocalData,
   hashOptions,
   readFleetSettings,
   readOptionsOrEmpty,
   readRequirements,
   renderOptions,
+  runsToCompletion,
   type UnitOption,
   type UnitTextChange,
 } from '@cluster/unit-file/internal'
@@ -32,10 +33,8 @@ export const settingsOf = ({ options }: Pick<UnitText, 'options'>): FleetSetting
   getOrCreate(settings, options, () => readFleetSettings('', options))
 
 /** Whether a unit has data that an earlier version must not get unasked. `AutoRollback=yes` gives that consent. */
-export function guardsData(text: Pick<UnitText, 'options'>): boolean {
-  const { autoRollback, sticky } = settingsOf(text)
-  return !autoRollback && (sticky === true || findLocalData(text.options).length > 0)
-}
+export const guardsData = (text: Pick<UnitText, 'options'>): boolean =>
+  describeUnit(text).data.policy.guardsDowngrade && !settingsOf(text).autoRollback
 
 /** Whether an instance needs a step to get from one text to the other. An unknown text counts as different. */
 export function needsStep(before: UnitText | undefined, after: UnitText): boolean {
@@ -59,22 +58,11 @@ function changeOf(before: UnitText, after: UnitText): UnitTextChange {
   return getOrCreate(from, after.options, () => classifyUnitChange(before.options, after.options))
 }
 
-/**
- * Whether the unit is a job such as a migration. A oneshot with `ExecStop=` is not: it keeps something running. The
- * `ExecStop=` of a Quadlet container is generated, and only removes the container.
- */
-export const isJob = (text: UnitText): boolean =>
-  serviceValue(text, 'Type') === 'oneshot' &&
-  (!serviceValue(text, 'ExecStop') || text.options.some(({ section }) => section === 'X-Container'))
+/** Whether the unit runs to completion: a job such as a migration, or a oneshot that creates a volume, network or image. */
+export const isJob = (text: UnitText): boolean => runsToCompletion(describeUnit(text))
 
 /** Whether the unit is a service whose process is meant to keep running. */
-export const isServer = (text: UnitText): boolean =>
-  Boolean(serviceValue(text, 'ExecStart')) &&
-  serviceValue(text, 'Type') !== 'oneshot' &&
-  !serviceValue(text, 'RemainAfterExit')
-
-const serviceValue = ({ options }: UnitText, key: string): string | undefined =>
-  options.findLast(({ section, name }) => section === 'Service' && name === key)?.value
+export const isServer = (text: UnitText): boolean => describeUnit(text).role === 'server'
 
 /** The placement requirements of a unit with this text. */
 export function requirementsOf(name: string, { options }: UnitText): FleetRequirements {

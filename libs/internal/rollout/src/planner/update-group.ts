@@ -1,5 +1,6 @@
 /** Brings one group of an application to its goal: creates units, changes texts that need no step, and asks for the steps. */
-import { createsResource } from '@cluster/unit-file/internal'
+
+import { describeUnit } from '@cluster/unit-file/internal'
 import type { StepWait } from '../facts/wait.ts'
 import { groupOf, type Step } from '../steps.ts'
 import type { Candidate } from './admission.ts'
@@ -13,7 +14,7 @@ import { restartStep } from './requested-steps.ts'
 import type { Decision, Round, Write } from './round.ts'
 import { deferForJobs, type JobWait, movesWithText } from './running-jobs.ts'
 import { createUnit, planSpares, type SurplusPlan } from './spares.ts'
-import { drainMsOfUpdate, guardsData, isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
+import { drainMsOfUpdate, guardsData, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
 
 type GroupTurn = {
   /** A group that must be updated before this one begins. */
@@ -154,8 +155,7 @@ function directWrites(round: Round, context: ApplicationContext, group: GroupPro
     if (unit === undefined || unit.hash === after.hash) continue
     const { global } = unit.requirements
     // A build runs again, or its tag would stay on the image of the failed revision.
-    const skipsRun =
-      context.isRollback && !global && isJob(after) && !createsResource(after.options) && needsStep(unit, after)
+    const skipsRun = context.isRollback && !global && describeUnit(after).role === 'job' && needsStep(unit, after)
     const isReplacedWhole = unit.targetState !== 'launched' || global !== requirementsOf(unitName, after).global
     if (skipsRun || isReplacedWhole || !needsStep(unit, after) || (global && isThrough)) {
       writes.push({ kind: 'text', unit: unitName, before: unit.hash, after, skipsRun })

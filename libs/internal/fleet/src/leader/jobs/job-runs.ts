@@ -2,9 +2,9 @@
  * Follows the runs of oneshots in the states that agents publish. The leader stores the beginning of a run, so that any
  * later leader notices a run that never ended, and the result, so that it outlives a move and a reboot. Pure.
  */
-import { isExecuting, isPlainOneshot } from '@cluster/fleet-api'
-import type { Wait } from '@cluster/rollout'
-import { quoteLengthMax } from '@cluster/rollout'
+import { isExecuting } from '@cluster/fleet-api'
+import { quoteLengthMax, type Wait } from '@cluster/rollout'
+import { describeUnit } from '@cluster/unit-file/internal'
 import { type ClusterView, type RegistryUnit, rebootSlotOf } from '../../registry/cluster-view.ts'
 import type { UnitState } from '../../registry/codec.ts'
 import type { ActiveRun, EndedRun, JobRuns } from '../../registry/job-runs-codec.ts'
@@ -58,7 +58,7 @@ export function nextJobRuns(name: string, input: JobRunsInput): JobRuns | undefi
       continue
     }
     // A oneshot with `RemainAfterExit=` may have been stopped after its run.
-    const isConclusive = !state.report?.wasStopped || isPlainOneshot(unit)
+    const isConclusive = !state.report?.wasStopped || describeUnit(unit).endsAfterRun
     if ((known === undefined || hasSurvived) && isConclusive) record({ machineId, invocation }, resultOf(state))
   }
 

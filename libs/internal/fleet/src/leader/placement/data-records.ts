@@ -8,6 +8,7 @@ import { isPathWithin } from '@cluster/prelude'
 import type { EngineTask, Unit } from '@cluster/scheduler'
 import type { DataCopy } from '@cluster/scheduler/internal'
 import { belongsToPeer, findInheritedData, indexDataCopies, ownHomeOf } from '@cluster/scheduler/internal'
+import { describeUnit } from '@cluster/unit-file/internal'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
 import { findUnusedHomes, firstStartOf, listDataCopies, withCompanions } from '../../registry/data-copies.ts'
 import type { DataLocations, DataRecordWrite, UnitData } from '../../registry/placement-codecs.ts'
@@ -42,8 +43,7 @@ export function planDataRecords(
       continue
     }
     const home = nextHome(context, unit)
-    const { keepsData, sticky } = unit.settings ?? {}
-    const isTracked = keepsData && !unit.requirements.global && sticky === undefined && home === undefined
+    const isTracked = describeUnit(unit).data.policy.isUnprotected && home === undefined
     const after = isTracked ? nextLocations(view, unit, before, nowMs) : undefined
     writes.push(...planHomeAndData(context, unit, home, after?.machines.at(-1)))
     if (after !== before) writes.push({ key: 'dataLocations', unit: name, before, after })

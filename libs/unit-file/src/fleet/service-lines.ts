@@ -1,0 +1,39 @@
+/** The lines of [Service] that `apply` copies, compares or checks when it makes a unit's stored text. */
+import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
+import { hashOptions } from './unit-hash.ts'
+
+type Options = readonly UnitOption[]
+
+const isInService = ({ section }: UnitOption): boolean => section === 'Service'
+
+/** The options with `ExecStartPre=` commands that run before the unit's own. */
+export function prependCommands(options: Options, commands: readonly string[]): Options {
+  const added = commands.map((value) => ({ section: 'Service', name: 'ExecStartPre', value }))
+  return options.toSpliced(options.findIndex(isInService), 0, ...added)
+}
+
+/** The commands of `ExecStart=` and `ExecStartPost=`, as written. */
+export const findMainCommands = (options: Options): readonly string[] =>
+  options.flatMap(({ name, value }) => (/^ExecStart(?:Post)?$/.test(name) ? value : []))
+
+/** The first word of each command. The unit does not fail with an optional command, which has the prefix `-`. */
+export const findPrograms = (options: Options): readonly { readonly path: string; readonly isOptional: boolean }[] =>
+  options.flatMap(({ name, value }) => {
+    const [, prefix = '', path] = (name.startsWith('Exec') && /^([-@:+!]*)"?([^\s"]+)/.exec(value)) || []
+    return path === undefined ? [] : { path, isOptional: prefix.includes('-') }
+  })
+
+/** Whether the unit has a `LoadCredential=` with this name. */
+export const loadsCredential = (options: Options, credential: string): boolean =>
+  options.some((each) => isInService(each) && each.name === 'LoadCredential' && each.value.startsWith(`${credential}:`))
+
+/** The absolute paths of the env files that the unit or its containers read. */
+export const findEnvironmentFiles = (options: Options): readonly string[] =>
+  renderOptions(options).match(/(?<=--env-file[ =]|^EnvironmentFile=-?)\/\S+/gm) ?? []
+
+/** The hash of [Service]. */
+export const hashServiceSection = (options: Options): string => hashOptions(options.filter(isInService))
+
+/** A text that differs whenever the unit runs another command line, or with another environment, files or build. */
+export const renderProgram = (options: Options): string =>
+  renderOptions(options.filter((each) => isInService(each) || each.name === 'FileSet' || each.name === 'X-Build'))
