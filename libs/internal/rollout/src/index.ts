@@ -151,8 +151,9 @@ export {
   sharedResourceRefusals,
   unitsThatRestart,
 } from './plan.ts'
+export { activeRecords } from './planner/application-context.ts'
 export type { Observation, ObservedMachine, Problem, Run, StoredUnit, UnitText } from './planner/observation.ts'
-export { activeRecords, planApplication } from './planner/plan-application.ts'
+export { planApplication } from './planner/plan-application.ts'
 export { planGroup } from './planner/plan-group.ts'
 export type { Decision, Round, Timers, Write } from './planner/round.ts'
 export { planReboots, type RebootObservation, type RebootWrite } from './reboot/plan-reboots.ts'

@@ -24,7 +24,7 @@ export const invariantBugs: readonly PlantedBug[] = [
     name: 'bad-version-stays',
     about: 'a failed update halts instead of rolling back',
     promise: ['README.md', 'rolls back a bad version'],
-    file: 'libs/internal/rollout/src/planner/plan-application.ts',
+    file: 'libs/internal/rollout/src/planner/application-context.ts',
     find: '.autoRollback && !wasTakenOver',
     replace: '.autoRollback && wasTakenOver',
     test: ['libs/internal/rollout/test/update.test.ts', 'goes back for the changed instances only'],

@@ -3,6 +3,7 @@
  * spare goes away with its count, and a leader with its timers.
  */
 import type { Application, UpdateFailure } from '../application.ts'
+import { restartsOf } from './instance-timer.ts'
 import { exitsMax, type Instance, withProblem } from './instances.ts'
 import type { Round } from './round.ts'
 
@@ -15,7 +16,7 @@ export const provenMs = 300_000
 
 /** The automatic restarts of an instance since systemd's count was `since`. Default: since the update began. */
 export function crashesOf(instance: Instance, since = 0): readonly Crash[] {
-  const { now = 0, atUpdate = 0 } = instance.timer?.restarts ?? {}
+  const { now, atUpdate } = restartsOf(instance.timer)
   const length = Math.min(exitsMax, now - Math.max(atUpdate, since))
   return Array.from({ length }, (_, back) => ({ instance, run: `${instance.machine} ${now - back}` }))
 }

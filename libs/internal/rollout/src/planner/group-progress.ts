@@ -1,28 +1,23 @@
 /** Compares one group of an application with its revisions: which instances are outdated, changed, or have failed. */
 import { hasMetadata, hasRequiredLabels } from '@cluster/scheduler/internal'
 import { readFleetSettings } from '@cluster/unit-file/internal'
-import { type Application, automaticRollbackTarget, type UpdateFailure } from '../application.ts'
-import type { StepCause } from '../facts/cause.ts'
+import { automaticRollbackTarget } from '../application.ts'
+import type { ApplicationContext } from './application-context.ts'
 import { crashesOf } from './crashes.ts'
-import { type Instance, keepTimers, observeInstances, waitForInstance } from './instances.ts'
+import {
+  hasPassed,
+  type Instance,
+  isStopped,
+  keepTimers,
+  observeInstances,
+  storedFailure,
+  waitForInstance,
+} from './instances.ts'
 import type { UnitText } from './observation.ts'
 import type { GroupSpec } from './parsed-revision.ts'
+import { type WaitRule, waitByPhase } from './phases.ts'
 import type { Round } from './round.ts'
 import { isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
-
-/** An application, and what follows from its record. */
-export type ApplicationContext = {
-  readonly name: string
-  readonly application: Application
-  /** `rolling` or `paused`. */
-  readonly isRolling: boolean
-  /** `isRolling` or `rolling-back`: an instance's failure changes the state. */
-  readonly isUpdating: boolean
-  /** The instances go back to earlier texts, automatically or by `rollback`. */
-  readonly isRollback: boolean
-  /** The cause of its steps. */
-  readonly cause: StepCause
-}
 
 /** One group in the revisions that matter. */
 export type GroupSpecs = {
@@ -38,54 +33,35 @@ export type GroupSpecs = {
 export const instanceNamesOf = ({ goal, good, failed }: GroupSpecs): readonly string[] =>
   (goal === undefined ? [good, failed] : [goal]).flatMap((spec) => [...(spec?.instances.keys() ?? [])])
 
+/** An instance with the text that the update gives it. */
+type Wanted = {
+  readonly instance: Instance
+  readonly text: UnitText
+  /** Whether that text gives the instance another process than the good revision does. */
+  readonly isChanged: boolean
+}
+
+/** The instances of a group, compared with its goal. */
+type Comparison = ReturnType<typeof compareWithGoal>
+
 export type GroupProgress = ReturnType<typeof observeGroup>
 
 /** Observes the instances of a group, and keeps their timers. */
 export function observeGroup(round: Round, context: ApplicationContext, specs: GroupSpecs) {
-  const { cluster } = round
-  const { application, isRolling, isUpdating, isRollback } = context
+  const { application, isRolling, isUpdating } = context
   const { name, goal, good, failed } = specs
+  // An instance with a text of its own has its own settings, too.
+  const haveOneText = goal !== undefined && [...goal.instances.values()].every((text) => text === goal.text)
   const all = observeInstances(round, name, {
     update: `${application.revisions.at(-1)?.number} ${isRolling}`,
     isUpdating,
-    // An instance with a text of its own has its own settings, too.
-    settings:
-      goal !== undefined && [...goal.instances.values()].every((text) => text === goal.text)
-        ? settingsOf(goal.text)
-        : undefined,
+    settings: haveOneText ? settingsOf(goal.text) : undefined,
   })
   keepTimers(round, name, all)
-  const instanceNames = new Set(instanceNamesOf(specs))
-  const isSurplus = ({ unit }: Instance): boolean =>
-    !instanceNames.has(unit.name) && cluster.owner(unit.name) === context.name
-  const surplus = all.filter(isSurplus)
-  // Instances that an operator has started by hand share the budget, and are otherwise left alone.
-  const instances = all.filter((instance) => !isSurplus(instance))
-  const goalOf = ({ unit }: Instance): UnitText | undefined => goal?.instances.get(unit.name)
-  const wanted = instances.flatMap((instance) => {
-    const text = goalOf(instance)
-    return text === undefined || isLeaving(round, instance, text) ? [] : [{ instance, text }]
-  })
-  const outdated = wanted.filter(({ instance, text }) => instance.hash !== text.hash)
+  const comparison = compareWithGoal(round, context, specs, all)
+  const { instances, surplus, instanceNames, wanted, outdated, goalOf } = comparison
 
-  /** Whether the update gives the instance a new process. A job does not run in a rollback. */
-  const isChanged = ({ unit }: Instance, text: UnitText): boolean =>
-    isRolling && needsStep(good?.instances.get(unit.name), text) && !(isRollback && isJob(text))
-  const isJudged = (instance: Instance): boolean => {
-    if (!isUpdating || application.unitsToStart?.includes(instance.unit.name)) return false
-    if (isSurplus(instance)) {
-      if (instance.hash !== goal?.text.hash || instance.availability === 'unplaced') return false
-      return outdated.length > 0 || (isRolling && needsStep(good?.text, goal.text))
-    }
-    const text = goalOf(instance)
-    if (instance.hash !== text?.hash || !(instance.step?.kind === 'update' || isChanged(instance, text))) return false
-    // A lack of machines is the fault of the update only if the instance is new, or would fit with its good text.
-    const goodText = good?.instances.get(instance.unit.name)
-    return (
-      instance.availability !== 'unplaced' ||
-      (!application.isForced && (goodText === undefined || cluster.canPlace(instance.unit.name, goodText)))
-    )
-  }
+  const isJudged = (instance: Instance): boolean => isJudgedByUpdate(round, context, specs, comparison, instance)
   const broken = all.find((instance) => instance.failure !== undefined && isJudged(instance))
   const servers = isRolling ? all.filter((instance) => !isJob(instance.unit) && isJudged(instance)) : []
   // A program may exit until what it needs is up. In a new group, such exits count only against their own instance.
@@ -93,54 +69,14 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
     crashesOf(instance, good === undefined ? (instance.timer?.restartsAtFirstPass ?? Number.POSITIVE_INFINITY) : 0),
   )
 
-  const isTextProven = wanted.some(({ instance, text }) => instance.hash === text.hash && instance.hasPassed)
-  const hasHome = (unit: string) =>
-    [unit, ...cluster.companionsOf(unit)].some((each) => cluster.home(each) !== undefined)
-  // A lost instance without a home lands elsewhere. It is waited for if no other instance has tried the text.
-  const isExcused = ({ availability, unit }: Instance): boolean =>
-    availability === 'stopped' ||
-    (application.isForced === true &&
-      (availability === 'unplaced' || (availability === 'lost' && (isTextProven || hasHome(unit.name)))))
-  // The revision only loads a job that has a timer. If an operator has started it, its runs may follow without a pause.
-  const awaitable = wanted.filter(
-    ({ instance }) => !(goal?.targetState === 'loaded' && instance.isJobRunning && instance.step === undefined),
-  )
-  const unproven = awaitable.find(
-    ({ instance, text }) =>
-      instance.hash === text.hash &&
-      !instance.hasPassed &&
-      !isExcused(instance) &&
-      (instance.step?.kind === 'update' || isChanged(instance, text)),
-  )?.instance
-  /** An instance that the update has not changed is waited for, but only as long as it may still come up. */
-  const starting = awaitable.find(
-    ({ instance }) =>
-      instance.availability === 'unknown' ||
-      (instance.isJobRunning && instance.step !== undefined) ||
-      (instance.timer !== undefined && instance.run?.isStopping === true) ||
-      (instance.timer?.notPassedSinceMs !== undefined &&
-        instance.failing === undefined &&
-        !(instance.isOverdue && application.isForced)),
-  )?.instance
-
-  const changed = wanted.filter(
-    ({ instance, text }) =>
-      instance.availability !== 'stopped' && isChanged(instance, text) && good?.instances.has(instance.unit.name),
-  )
-  const canarySize =
-    goal === undefined || application.isPromoted ? 0 : Math.min(settingsOf(goal.text).canary, changed.length)
-  const canaries = changed.filter(
-    ({ instance, text }) => instance.hash === text.hash || instance.step?.hash === text.hash,
-  )
-  const isStored = [...(goal?.instances ?? [])].every(([unit, text]) => {
-    const stored = cluster.unit(unit)
-    return (
-      stored?.hash === text.hash &&
-      (stored.targetState === goal?.targetState || !application.unitsToStart?.includes(unit))
-    )
-  })
+  const { unproven, starting } = findAwaited(round, context, specs, comparison)
   const awaited = isUpdating ? (unproven ?? starting) : undefined
-  const hasOutdated = outdated.some(({ instance }) => instance.availability !== 'stopped')
+  const { canaryRoom, isAtCanary } = countCanaries(context, specs, wanted)
+  const isStored = isGoalStored(round, context, goal)
+  const isThrough =
+    outdated.every(({ instance }) => isStopped(instance)) &&
+    unproven === undefined &&
+    canaryRoom === Number.POSITIVE_INFINITY
   return {
     name,
     goal,
@@ -157,21 +93,121 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
     /** The instances and spares whose crashes count against the revision. */
     servers,
     crashes,
-    failure: broken && failureOf(broken),
+    failure: broken && storedFailure(broken, broken.failure),
     /** How many more instances may get the new text before `promote`. */
-    canaryRoom: canarySize === 0 ? Number.POSITIVE_INFINITY : Math.max(0, canarySize - canaries.length),
-    isAtCanary:
-      canarySize > 0 &&
-      canaries.length >= canarySize &&
-      canaries.every(({ instance, text }) => instance.hash === text.hash && instance.hasPassed),
-    /** Whether every instance that the update has changed so far has passed. */
-    isProven: unproven === undefined,
+    canaryRoom,
+    isAtCanary,
+    /** Whether every instance that is meant to run has its new text, and has passed if that has changed it. */
+    isThrough,
     /** Whether the groups that come after this one may begin. */
-    isUpdated: isStored && !hasOutdated && unproven === undefined && canarySize === 0,
+    isUpdated: isStored && isThrough,
     /** The instance that keeps the update from ending. */
     waitsFor: awaited && waitForInstance(round, awaited),
   }
 }
+
+function compareWithGoal(round: Round, context: ApplicationContext, specs: GroupSpecs, all: readonly Instance[]) {
+  const { goal, good } = specs
+  const instanceNames = new Set(instanceNamesOf(specs))
+  const isSurplus = ({ unit }: Instance): boolean =>
+    !instanceNames.has(unit.name) && round.cluster.owner(unit.name) === context.name
+  // Instances that an operator has started by hand share the budget, and are otherwise left alone.
+  const instances = all.filter((instance) => !isSurplus(instance))
+  const goalOf = ({ unit }: Instance): UnitText | undefined => goal?.instances.get(unit.name)
+  const wanted = instances.flatMap((instance): readonly Wanted[] => {
+    const text = goalOf(instance)
+    if (text === undefined || isLeaving(round, instance, text)) return []
+    const skipsRun = context.isRollback && isJob(text)
+    const isChanged = context.isRolling && !skipsRun && needsStep(good?.instances.get(instance.unit.name), text)
+    return [{ instance, text, isChanged }]
+  })
+  const updated = wanted.filter(hasText)
+  const changed = updated.filter(({ instance, isChanged }) => isChanged || instance.step?.kind === 'update')
+  return {
+    instanceNames,
+    instances,
+    surplus: all.filter(isSurplus),
+    isSurplus,
+    goalOf,
+    wanted,
+    updated,
+    outdated: wanted.filter((each) => !hasText(each)),
+    /** The instances to which the update has given a new process. */
+    changed: new Set(changed.map(({ instance }) => instance)),
+  }
+}
+
+const hasText = ({ instance, text }: Wanted): boolean => instance.hash === text.hash
+
+/** Whether a failure of the instance is the fault of the update. Otherwise `Recover=` applies to the instance. */
+function isJudgedByUpdate(
+  { cluster }: Round,
+  { application, isUpdating, isRolling }: ApplicationContext,
+  { goal, good }: GroupSpecs,
+  { isSurplus, outdated, changed }: Comparison,
+  instance: Instance,
+): boolean {
+  const { unit, hash, availability } = instance
+  if (!isUpdating || application.unitsToStart?.includes(unit.name)) return false
+  if (isSurplus(instance)) {
+    if (hash !== goal?.text.hash || availability === 'unplaced') return false
+    const isNewText = isRolling && needsStep(good?.text, goal.text)
+    return outdated.length > 0 || isNewText
+  }
+  if (!changed.has(instance)) return false
+  if (availability !== 'unplaced') return true
+  // A lack of machines is the fault of the update only if the instance is new, or would fit with its good text.
+  const goodText = good?.instances.get(unit.name)
+  return !application.isForced && (goodText === undefined || cluster.canPlace(unit.name, goodText))
+}
+
+/** Applies `waitByPhase`. `unproven`: the first changed instance to wait for. `starting`: the first of any. */
+function findAwaited(
+  { cluster }: Round,
+  { application: { isForced } }: ApplicationContext,
+  { goal }: GroupSpecs,
+  { wanted, updated, changed }: Comparison,
+) {
+  const isTextProven = updated.some(({ instance }) => hasPassed(instance))
+  const hasHome = ({ unit }: Instance) =>
+    [unit.name, ...cluster.companionsOf(unit.name)].some((each) => cluster.home(each) !== undefined)
+  const waits: Readonly<Record<WaitRule, (instance: Instance) => boolean>> = {
+    always: () => true,
+    never: () => false,
+    'in-step': ({ step }) => step !== undefined,
+    'unless-forced': () => !isForced,
+    'unless-forced-and-tried': (instance) => !isForced || !(isTextProven || hasHome(instance)),
+    'unless-manual': ({ step }) => goal?.targetState !== 'loaded' || step !== undefined,
+  }
+  return {
+    unproven: [...changed].find((instance) => waits[waitByPhase[instance.phase].changed](instance)),
+    starting: wanted.find(({ instance }) => waits[waitByPhase[instance.phase].any](instance))?.instance,
+  }
+}
+
+function countCanaries({ application }: ApplicationContext, { goal, good }: GroupSpecs, wanted: readonly Wanted[]) {
+  // A new instance has no old version to compare with, so it is no canary.
+  const replaced = wanted.filter(
+    ({ instance, isChanged }) => isChanged && !isStopped(instance) && good?.instances.has(instance.unit.name),
+  )
+  const size =
+    goal === undefined || application.isPromoted ? 0 : Math.min(settingsOf(goal.text).canary, replaced.length)
+  const canaries = replaced.filter((each) => hasText(each) || each.instance.step?.hash === each.text.hash)
+  const canaryRoom = size === 0 ? Number.POSITIVE_INFINITY : Math.max(0, size - canaries.length)
+  return {
+    canaryRoom,
+    isAtCanary: canaryRoom === 0 && canaries.every((each) => hasText(each) && hasPassed(each.instance)),
+  }
+}
+
+/** Whether the registry has all units of the goal. A unit that an operator has stopped during the update stays stopped. */
+const isGoalStored = ({ cluster }: Round, { application }: ApplicationContext, goal: GroupSpec | undefined): boolean =>
+  goal === undefined ||
+  [...goal.instances].every(([name, text]) => {
+    const unit = cluster.unit(name)
+    const awaitsStart = unit?.targetState !== goal.targetState && application.unitsToStart?.includes(name)
+    return unit?.hash === text.hash && !awaitsStart
+  })
 
 /** Whether the new text of a global unit does not run on this machine. The instance goes when the unit's object changes. */
 export function isLeaving({ cluster }: Round, { unit, machine, hash }: Instance, text: UnitText): boolean {
@@ -182,7 +218,3 @@ export function isLeaving({ cluster }: Round, { unit, machine, hash }: Instance,
   const hasLabels = hasRequiredLabels(settings, { apiMetadata })
   return status !== 'missing' && !(hasLabels && hasMetadata(requirementsOf(unit.name, text).metadata, metadata))
 }
-
-/** The instance's failure in its stored form. */
-export const failureOf = ({ unit, machine, failure }: Instance): UpdateFailure | undefined =>
-  failure && { unit: unit.name, machine, reason: failure.reason, log: failure.log, invocation: failure.invocation }

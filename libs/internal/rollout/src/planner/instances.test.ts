@@ -37,8 +37,8 @@ describe('MinReadySec=', () => {
     at(0)
     at(3, changes)
     expect(at(4)?.changesAtMs).toBe(9000)
-    expect(at(8.999)?.hasPassed).toBe(false)
-    expect(at(9)?.hasPassed).toBe(true)
+    expect(at(8.999)?.phase).not.toBe('passed')
+    expect(at(9)?.phase).toBe('passed')
   })
 
   it.each<Pick<Step, 'kind' | 'hash' | 'order'>>([
@@ -49,7 +49,7 @@ describe('MinReadySec=', () => {
     const { at, steps } = createInstance()
     steps.set(api.name, { steps: [{ ...step, unit: api.name, machine: 'm1', cause: { kind: 'restart' } }] })
     at(0, { order: '1' })
-    expect(at(10, { order: '1' })?.hasPassed).toBe(false)
+    expect(at(10, { order: '1' })?.phase).not.toBe('passed')
   })
 
   it('begins again after a restart between two ready reports', () => {
@@ -57,15 +57,15 @@ describe('MinReadySec=', () => {
     const restarted = { invocation: 'b', restarts: 1 }
     at(0)
     at(4, restarted)
-    expect(at(8.999, restarted)?.hasPassed).toBe(false)
-    expect(at(9, restarted)?.hasPassed).toBe(true)
+    expect(at(8.999, restarted)?.phase).not.toBe('passed')
+    expect(at(9, restarted)?.phase).toBe('passed')
   })
 
   it('may end after ReadyTimeoutSec= if the instance was ready in time', () => {
     const { at } = createInstance()
     at(0, unready)
     at(19)
-    expect(at(23)).toMatchObject({ hasPassed: false, failing: undefined })
+    expect(at(23)).toMatchObject({ phase: 'proving', failing: undefined })
   })
 })
 

@@ -1,19 +1,30 @@
-/** The instances of a group as the planner sees them: available or not, passed or not, failing or not. */
+/** Turns the units of a group, their reports and the leader's timers into instances, each with one phase. */
 import type { FleetSettings } from '@cluster/unit-file/internal'
-import { mayBeSkipped } from '@cluster/unit-file/internal'
+import type { UpdateFailure } from '../application.ts'
 import type { InstanceFailure } from '../facts/failure.ts'
 import type { Blocker, StepWait } from '../facts/wait.ts'
 import type { Step } from '../steps.ts'
-import { type InstanceTimer, nextInstanceTimer } from './instance-timer.ts'
-import type { Observation, ObservedMachine, Problem, Run, StoredUnit } from './observation.ts'
+import { endOf, type InstanceTimer, isUp, nextInstanceTimer, restartsOf } from './instance-timer.ts'
+import {
+  isRegistered,
+  type Observation,
+  type ObservedMachine,
+  type Problem,
+  type Run,
+  type StoredUnit,
+} from './observation.ts'
+import {
+  type Availability,
+  blockerByPhase,
+  budgetByPhase,
+  failureByPhase,
+  type Phase,
+  phaseOf,
+  type Report,
+} from './phases.ts'
 import { earliestAfter, type Round } from './round.ts'
+import { stepKinds } from './step-kinds.ts'
 import { settingsOf } from './unit-text.ts'
-
-/**
- * `unknown` and `lost` instances count against the budget, but may still serve, so their steps are never free. `stopped`
- * instances do not count at all.
- */
-type Availability = 'ready' | 'unready' | 'unplaced' | 'unknown' | 'lost' | 'stopped'
 
 /** A failure with the run that has failed, and its last log lines. */
 type Failure = { readonly reason: InstanceFailure } & Pick<Problem, 'log' | 'invocation'>
@@ -28,6 +39,8 @@ export type Instance = {
   readonly settings: FleetSettings
   readonly run: Run | undefined
   readonly step: Step | undefined
+  readonly phase: Phase
+  /** How it counts in a budget. This follows from `phase`. */
   readonly availability: Availability
   /** Its machine is cleared for a reboot, which is a step in place. */
   readonly isRebooting: boolean
@@ -35,12 +48,7 @@ export type Instance = {
   readonly isCurrent: boolean
   /** The agent could not fetch or reload what the text needs. An old process goes on. */
   readonly isStuck: boolean
-  /** It is a oneshot in its run, which only its own `TimeoutStartSec=` limits. */
-  readonly isJobRunning: boolean
-  readonly hasPassed: boolean
-  /** It has not passed within `ReadyTimeoutSec=`, but must not be killed for that. It is reported, and is not `failing`. */
-  readonly isOverdue: boolean
-  /** Set if systemd has given it up or skipped it, or it has not passed within `ReadyTimeoutSec=`. */
+  /** Why `Recover=` applies to it: systemd has given it up or skipped it, or a deadline is over. */
   readonly failing: (Failure & { readonly sinceMs: number }) | undefined
   /** Why it would fail an update: it is `failing`, or one of the reasons that count only in an update. */
   readonly failure: Failure | undefined
@@ -48,6 +56,9 @@ export type Instance = {
   /** When time alone changes one of the above. */
   readonly changesAtMs: number
 }
+
+/** Where a unit runs, and with which text. */
+type Placement = Pick<Instance, 'key' | 'unit' | 'machine' | 'hash'>
 
 type ObserveOptions = {
   /** Identifies the application's update, from whose beginning exits are counted. */
@@ -66,9 +77,32 @@ const fetchTimeoutMs = 3_600_000
 const instanceKey = ({ name, requirements }: StoredUnit, machine: string | undefined): string =>
   requirements.global ? `${name}/${machine}` : name
 
+/**
+ * The order in which instances take their steps. Broken instances come first, and need no budget. Instances without a
+ * state come last, because their step cannot end until they report again.
+ */
+const turns: Readonly<Record<Availability, number>> = {
+  stopped: 0,
+  unplaced: 0,
+  unready: 0,
+  ready: 1,
+  unknown: 2,
+  lost: 2,
+}
+
+/** Sorts instances by their availability into the order in which they take steps. */
+export const compareByAvailability = (one: Instance, other: Instance): number =>
+  turns[one.availability] - turns[other.availability]
+
 /** Whether a step on the instance takes no capacity away, and so needs no budget. */
-export const isDown = ({ availability }: Instance): boolean =>
-  availability === 'unready' || availability === 'unplaced' || availability === 'stopped'
+export const isDown = ({ availability }: Instance): boolean => turns[availability] < turns.ready
+
+export const isStopped = ({ availability }: Instance): boolean => availability === 'stopped'
+
+export const hasPassed = ({ phase }: Instance): boolean => phase === 'passed'
+
+/** Whether the instance is meant to run, and has not passed. */
+export const hasYetToPass = (instance: Instance): boolean => !isStopped(instance) && !hasPassed(instance)
 
 /** The instances of a group with their next timers, by name and machine. Nothing is stored: see `keepTimers`. */
 export function observeInstances(round: Round, group: string, options: ObserveOptions = {}): readonly Instance[] {
@@ -82,10 +116,17 @@ export function observeInstances(round: Round, group: string, options: ObserveOp
   return names.flatMap((name) => {
     const unit = cluster.unit(name)
     if (unit === undefined || (name === group && group.includes('@'))) return []
-    const machines = unit.requirements.global ? cluster.machinesOf(unit) : [unit.machine]
-    return machines.map((machine) =>
-      observeInstance(round, group, unit, machine, steps.get(instanceKey(unit, machine)), options),
+    return placementsOf(cluster, unit).map((placement) =>
+      observeInstance(round, group, placement, steps.get(placement.key), options),
     )
+  })
+}
+
+function placementsOf(cluster: Observation, unit: StoredUnit): readonly Placement[] {
+  if (!unit.requirements.global) return [{ key: unit.name, unit, machine: unit.machine, hash: unit.hash }]
+  return cluster.machinesOf(unit).map((machine) => {
+    const hash = cluster.machineTexts(unit.name).get(machine) ?? unit.hash
+    return { key: instanceKey(unit, machine), unit, machine, hash }
   })
 }
 
@@ -100,50 +141,43 @@ export function keepTimers({ timers }: Round, group: string, instances: readonly
 function observeInstance(
   round: Round,
   group: string,
-  unit: StoredUnit,
-  machine: string | undefined,
+  placement: Placement,
   step: Step | undefined,
-  { update, isUpdating, settings = settingsOf(unit) }: ObserveOptions,
+  { update, isUpdating, settings = settingsOf(placement.unit) }: ObserveOptions,
 ): Instance {
   const { cluster, nowMs } = round
-  const key = instanceKey(unit, machine)
-  const hash = (unit.requirements.global ? cluster.machineTexts(unit.name).get(machine ?? '') : undefined) ?? unit.hash
-  const place = machine ?? cluster.home(unit.name)
-  const { status, isRebooting = false } = place === undefined ? {} : cluster.machine(place)
-  const isListed = status !== 'lost' && status !== 'missing'
-  const run = machine !== undefined && isListed ? cluster.run(unit.name, machine) : undefined
-  const isCurrent =
-    run?.hash === hash && run.isOutdated !== true && (step === undefined || isResultOf(step, unit, machine, hash, run))
-  const pending = run?.pending?.hash === hash ? run.pending : undefined
-  const isJobRunning = unit.settings?.isOneshot === true && run?.isExecuting === true
-  const untimed = untimedAvailability(unit, status, run, isRebooting)
+  const { key, unit, machine, hash } = placement
+  const report = readReport(cluster, placement, settings)
+  const { run, pending, isFetching, isRebooting } = report
+  const hasText = run?.hash === hash && !run.isOutdated
+  const isCurrent = hasText && (step === undefined || stepKinds[step.kind].isResult(step, placement, run))
+
+  const failsOn = failureByPhase[phaseOf(report)]
   const timer =
-    untimed === undefined
-      ? nextInstanceTimer(round.timers.get(group)?.get(key), {
+    failsOn === 'on-refusal'
+      ? undefined
+      : nextInstanceTimer(round.timers.get(group)?.get(key), {
           attempt: `${hash} ${machine} ${run?.order}`,
-          step: step && `${step.kind} ${step.hash ?? step.order ?? step.machine}`,
+          step: step && `${step.kind} ${step[stepKinds[step.kind].identifiedBy]}`,
           update,
           run,
           isCurrent,
-          isFetching: pending !== undefined && pending.problem === undefined,
-          isJobRunning,
+          isFetching,
+          hasDeadline: failsOn === 'on-timeout',
           minReadyMs: settings.minReadyMs,
           nowMs,
         })
-      : undefined
-  const hasPassed = timer?.readySinceMs !== undefined && timer.notPassedSinceMs === undefined
   const problem = run && (pending?.problem ?? timer?.problem)
   const graceMs = isUpdating && run !== undefined ? cluster.lossDelayMs() : 0
   const found = timer && failingOf(timer, settings, problem, { nowMs, graceMs, isPlaced: run !== undefined })
-  const isOverdue =
-    found?.reason.kind === 'ready-timeout' &&
-    run?.isAlive === true &&
-    [settings, ...restartedWith(cluster, unit.name, machine).map(settingsOf)].some(mayStartSlowly)
-  const failing = isOverdue ? undefined : found
-  const { now = 0, atPass = 0, atUpdate = 0 } = timer?.restarts ?? {}
-  const isReady = (run?.status === 'ready' || run?.status === 'succeeded') && now - atPass < exitsMax
-  const hasQuit =
-    isCurrent && run?.status === 'succeeded' && settings.healthCheck !== undefined && unit.ended !== undefined
+  const isReady = timer?.readySinceMs !== undefined
+  const isThrough = isReady && timer.notPassedSinceMs === undefined
+  const phase = phaseOf(report, { isReady, hasPassed: isThrough, failure: found?.reason.kind })
+
+  const isExcused = found?.reason.kind === 'ready-timeout' && failureByPhase[phase] !== 'on-timeout'
+  const failing = isExcused ? undefined : found
+  const mayFail = failsOn !== 'on-refusal' || pending?.isRefused
+  const hasQuit = isCurrent && isServerThatQuit(unit, run, settings)
   return {
     key,
     unit,
@@ -152,71 +186,70 @@ function observeInstance(
     settings,
     run,
     step,
-    availability: untimed ?? (run === undefined ? 'unplaced' : isReady ? 'ready' : 'unready'),
+    phase,
+    availability: availabilityOf(phase, run, timer),
     isRebooting,
     isCurrent,
     isStuck: pending?.problem !== undefined,
-    isJobRunning,
-    hasPassed,
-    isOverdue,
     failing,
-    failure:
-      (timer ?? pending?.isRefused) &&
-      ((pending?.problem && withProblem({ kind: 'not-prepared' }, pending.problem)) ??
-        failing ??
-        (now - atUpdate >= exitsMax ? withProblem({ kind: 'exits', count: exitsMax }, problem) : undefined) ??
-        (hasQuit ? { reason: { kind: 'quit' } } : undefined)),
+    failure: mayFail ? failureInUpdate(timer, { failing, problem, unprepared: pending?.problem, hasQuit }) : undefined,
     timer,
     changesAtMs: earliestAfter(nowMs, [
-      plus(hasPassed ? undefined : timer?.readySinceMs, settings.minReadyMs),
-      plus(timer?.notPassedSinceMs, settings.readyTimeoutMs + graceMs),
-      plus(timer?.fetchingSinceMs, fetchTimeoutMs),
+      endOf(isThrough ? undefined : timer?.readySinceMs, settings.minReadyMs),
+      endOf(timer?.notPassedSinceMs, settings.readyTimeoutMs + graceMs),
+      endOf(timer?.fetchingSinceMs, fetchTimeoutMs),
     ]),
   }
 }
 
-/** A unit with data may replay a log for any length of time, and a restart would begin the replay again. */
+/** `pending`: the agent's preparation of the instance's text. */
+function readReport(
+  cluster: Observation,
+  { unit, machine, hash }: Placement,
+  settings: FleetSettings,
+): Report & Pick<Run, 'pending'> {
+  const place = machine ?? cluster.home(unit.name)
+  const { status, isRebooting = false }: Partial<ObservedMachine> = place === undefined ? {} : cluster.machine(place)
+  const run = machine !== undefined && isRegistered(status) ? cluster.run(unit.name, machine) : undefined
+  const pending = run?.pending?.hash === hash ? run.pending : undefined
+  return {
+    unit,
+    machineStatus: status,
+    isRebooting,
+    run,
+    pending,
+    isFetching: pending !== undefined && pending.problem === undefined,
+    mayStartSlowly: () =>
+      [settings, ...restartedWith(cluster, unit.name, machine).map(settingsOf)].some(mayStartSlowly),
+  }
+}
+
+function availabilityOf(phase: Phase, run: Run | undefined, timer: InstanceTimer | undefined): Availability {
+  const availability = budgetByPhase[phase]
+  if (availability !== 'by-health') return availability
+  // A process in a restart loop is up between two crashes, but no step can rely on it.
+  const { now, atPass } = restartsOf(timer)
+  return isUp(run) && now - atPass < exitsMax ? 'ready' : 'unready'
+}
+
+/** The settings that `apply` gives a unit with data, or their equivalent without `Recover=`. */
 const mayStartSlowly = ({ recover, sticky, autoRollback }: FleetSettings): boolean =>
   recover === 'on-failure' || (recover === 'no' && sticky === true && !autoRollback)
 
+const isServerThatQuit = (unit: StoredUnit, run: Run, { healthCheck }: FleetSettings): boolean =>
+  run.status === 'succeeded' && healthCheck !== undefined && unit.ended !== undefined
+
 /** The other units that systemd restarts with this one. */
 export function restartedWith(cluster: Observation, unit: string, machine: string | undefined): readonly StoredUnit[] {
+  if (machine === undefined) return []
   const found = new Set([unit])
   for (const name of found) {
     for (const dependent of cluster.dependentsOf(name)) {
       const other = cluster.unit(dependent)
-      if (machine !== undefined && (other?.requirements.global === true || other?.machine === machine))
-        found.add(dependent)
+      if (other?.requirements.global === true || other?.machine === machine) found.add(dependent)
     }
   }
   return [...found].slice(1).flatMap((name) => cluster.unit(name) ?? [])
-}
-
-/** The availability of an instance for which no deadline runs, because it is not meant to run or there is no data. */
-function untimedAvailability(
-  unit: StoredUnit,
-  status: ObservedMachine['status'] | undefined,
-  run: Run | undefined,
-  isRebooting: boolean,
-): Availability | undefined {
-  // A shutdown stops a unit as an operator does, but that must not free its share of the budget.
-  if (isRebooting && unit.targetState === 'launched' && run?.status === 'stopped') return 'unknown'
-  if (unit.targetState !== 'launched' || run?.status === 'stopped') return 'stopped'
-  if (run?.status === 'skipped' && mayBeSkipped(unit.options, unit.requirements.global)) return 'stopped'
-  if (status === 'lost') return 'lost'
-  const hasMachine = unit.requirements.global || unit.machine !== undefined
-  return status === 'missing' || (hasMachine && run === undefined) ? 'unknown' : undefined
-}
-
-/** Whether the step's action has reached the agent, so that the run is no longer the one from before the step. */
-function isResultOf(step: Step, unit: StoredUnit, machine: string | undefined, hash: string, run: Run): boolean {
-  if (step.kind === 'update') return step.hash === hash
-  if (step.kind === 'transfer') return true
-  if (step.kind === 'restart') return step.machine !== machine || (run.order ?? '') >= (step.order ?? '')
-  // After a recovery, the new machine first reports the end of the run on the old one.
-  const hasTried = run.invocation !== undefined || run.status === 'skipped'
-  const isInheritedEnd = step.avoid !== undefined && (unit.ended?.machine === step.machine || !hasTried)
-  return step.machine !== machine && !isInheritedEnd
 }
 
 function failingOf(
@@ -227,9 +260,9 @@ function failingOf(
 ): Instance['failing'] {
   const { failedSinceMs, notPassedSinceMs, readySinceMs, fetchingSinceMs, invokedAtMs } = timer
   if (failedSinceMs !== undefined) return { ...withProblem({ kind: 'failed' }, problem), sinceMs: failedSinceMs }
-  const fetchDeadlineMs = plus(fetchingSinceMs, fetchTimeoutMs)
+  const fetchDeadlineMs = endOf(fetchingSinceMs, fetchTimeoutMs)
   if (nowMs >= fetchDeadlineMs) return { reason: { kind: 'fetch-timeout' }, sinceMs: fetchDeadlineMs }
-  const deadlineMs = plus(notPassedSinceMs, settings.readyTimeoutMs)
+  const deadlineMs = endOf(notPassedSinceMs, settings.readyTimeoutMs)
   // A run that became ready in time may complete its `MinReadySec=`.
   if (readySinceMs !== undefined && readySinceMs <= deadlineMs) return undefined
   // A run that becomes ready too late shows that its machine was alive at the deadline.
@@ -239,7 +272,28 @@ function failingOf(
   return { ...withProblem({ kind, timeoutMs: settings.readyTimeoutMs }, problem), sinceMs: deadlineMs }
 }
 
-const plus = (atMs: number | undefined, ms: number): number => (atMs ?? Number.POSITIVE_INFINITY) + ms
+type Faults = Pick<Instance, 'failing'> & {
+  readonly problem: Problem | undefined
+  /** Why the agent could not prepare the instance's text. */
+  readonly unprepared: Problem | undefined
+  readonly hasQuit: boolean
+}
+
+/** An update is stricter than `Recover=`. The first fault here is the one that the operator is told. */
+function failureInUpdate(
+  timer: InstanceTimer | undefined,
+  { failing, problem, unprepared, hasQuit }: Faults,
+): Failure | undefined {
+  if (unprepared !== undefined) return withProblem({ kind: 'not-prepared' }, unprepared)
+  if (failing !== undefined) return failing
+  const { now, atUpdate } = restartsOf(timer)
+  if (now - atUpdate >= exitsMax) return withProblem({ kind: 'exits', count: exitsMax }, problem)
+  return hasQuit ? { reason: { kind: 'quit' } } : undefined
+}
+
+/** An instance's failure in its stored form. */
+export const storedFailure = ({ unit, machine }: Instance, failure: Failure | undefined): UpdateFailure | undefined =>
+  failure && { unit: unit.name, machine, reason: failure.reason, log: failure.log, invocation: failure.invocation }
 
 /** A failure with what the agent has reported about it. */
 export const withProblem = (reason: InstanceFailure, problem: Problem | undefined): Failure => ({
@@ -249,19 +303,15 @@ export const withProblem = (reason: InstanceFailure, problem: Problem | undefine
 })
 
 /** Why an instance is not available, or has not passed. */
-export function asBlocker(
-  { cluster }: Round,
-  { unit, machine, availability, run, isRebooting, isOverdue, isJobRunning }: Instance,
-): Blocker {
-  const isGlobal = unit.requirements.global || undefined
-  const instance = { unit: unit.name, machine: machine ?? cluster.home(unit.name), isGlobal }
-  if (isRebooting) return { ...instance, state: 'rebooting' }
-  if (isJobRunning) return { ...instance, state: 'running' }
-  if (isOverdue && availability === 'unready') return { ...instance, state: 'overdue' }
-  if (availability === 'unready' && run?.status === 'held')
-    return { ...instance, state: run.isPaused ? 'paused' : 'held' }
-  if (availability === 'ready' && run?.isRestarting) return { ...instance, state: 'unready' }
-  return { ...instance, state: availability === 'ready' ? 'not-passed' : availability }
+export function asBlocker({ cluster }: Round, instance: Instance): Blocker {
+  const { unit, machine = cluster.home(unit.name) } = instance
+  return { unit: unit.name, machine, isGlobal: unit.requirements.global || undefined, state: blockerState(instance) }
+}
+
+function blockerState({ phase, availability, run, isRebooting }: Instance): Blocker['state'] {
+  if (isRebooting) return 'rebooting'
+  if (availability !== 'ready') return blockerByPhase[phase].state
+  return run?.isRestarting ? 'unready' : 'not-passed'
 }
 
 /** The wait for an instance to pass. */

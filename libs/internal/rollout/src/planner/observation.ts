@@ -80,6 +80,10 @@ export type ObservedMachine = {
   readonly isDrainForced?: boolean | undefined
 }
 
+/** Whether a machine with this status can report its units. */
+export const isRegistered = (status: ObservedMachine['status'] | undefined): boolean =>
+  status === 'up' || status === 'draining'
+
 /** The planner's view of a cluster. */
 export type Observation = {
   /** The stored record of an application; `undefined` if there is none. */

@@ -9,14 +9,8 @@
  */
 import { unavailableLimit } from '../budget.ts'
 import type { Step } from '../steps.ts'
-import type { Instance } from './instances.ts'
-
-type Ledger = {
-  readonly instances: ReadonlyMap<string, Instance>
-  readonly inStep: ReadonlySet<string>
-  readonly size: number
-  readonly passedSpares: number
-}
+import { hasPassed, type Instance } from './instances.ts'
+import type { Ledger } from './ledger.ts'
 
 type Candidate = { readonly instance: Instance; readonly step: Step; readonly drainMs?: number | undefined }
 
@@ -35,12 +29,13 @@ export function findOverlaps(
   const room = Math.min(passedSpares, unavailableLimit(next.settings.maxUnavailable, size))
   const passing = [...inStep].flatMap((key) => {
     const each = instances.get(key)
-    const { readySinceMs, restartedAtMs } = each?.timer ?? {}
-    if (each?.step?.kind !== 'update' || each.hash !== step.hash || each.isRebooting) return []
-    if (soleSteps.get(key) !== each.step) return []
-    if (readySinceMs === undefined || restartedAtMs !== undefined || each.availability !== 'ready') return []
+    if (each?.step?.kind !== 'update' || each.hash !== step.hash) return []
+    const isUndisturbed = soleSteps.get(key) === each.step && !each.isRebooting
+    const { readySinceMs, restartedAtMs } = { ...each.timer }
+    const isSteady = each.availability === 'ready' && restartedAtMs === undefined
+    if (!isUndisturbed || !isSteady || readySinceMs === undefined) return []
     return [{ key, fromMs: readySinceMs + each.settings.minReadyMs - drainMs }]
   })
-  const isProven = () => [...instances.values()].some(({ hash, hasPassed }) => hash === step.hash && hasPassed)
+  const isProven = () => [...instances.values()].some((each) => each.hash === step.hash && hasPassed(each))
   return passing.length > 0 && isProven() ? passing.sort((one, other) => one.fromMs - other.fromMs).slice(0, room) : []
 }

@@ -7,14 +7,25 @@ import { factKey } from '../facts/fact.ts'
 import type { StepWait } from '../facts/wait.ts'
 import { type GroupSteps, groupOf, type Step } from '../steps.ts'
 import { type AdmissionInput, admitSteps, type Candidate } from './admission.ts'
-import { type Instance, isDown, keepTimers, observeInstances, waitForInstance } from './instances.ts'
+import { assertBudgetKept, assertStepsComeFirst } from './guarantees.ts'
+import {
+  hasPassed,
+  type Instance,
+  isDown,
+  isStopped,
+  keepTimers,
+  observeInstances,
+  waitForInstance,
+} from './instances.ts'
 import type { UnitText } from './observation.ts'
+import { blockerByPhase } from './phases.ts'
 import { planRecovery } from './recovery.ts'
-import { cannotMove, leaveCandidates, planMoveRequests, transferCandidates } from './requested-steps.ts'
+import { leaveCandidates, planMoveRequests, transferCandidates } from './requested-steps.ts'
 import { isStepHalted, planRollingRequests, requestedText } from './rolling-requests.ts'
-import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
+import { type Decision, earliestAfter, only, type Round, type Write } from './round.ts'
 import { deferForJobs, findRunningJob, type JobWait } from './running-jobs.ts'
 import { counterpart, type SpareNeed, type SparesPlan } from './spares.ts'
+import { type StepInProgress, stepKinds } from './step-kinds.ts'
 
 /** What an application adds to the planning of its group. */
 export type GroupDemands = {
@@ -57,199 +68,192 @@ export function planGroup(round: Round, group: string, jobWait?: JobWait): Decis
     planSpares: () => ({ spares: [], writes: [] }),
     jobWait,
   })
+  assertStepsComeFirst(round, writes)
   const needsTimers = instances.some(
     ({ unit, step, settings }) => (step ?? round.cluster.request(unit.name)) !== undefined || settings.recover !== 'no',
   )
   keepTimers(round, group, needsTimers ? instances : [])
-  return { writes, wakeAtMs: needsTimers ? wakeAtMs : Number.POSITIVE_INFINITY }
+  return needsTimers ? { writes, wakeAtMs } : only(writes)
 }
+
+/** The instances that are in a step, each with its step. */
+type Going = ReadonlyMap<Instance, Step>
 
 /** Plans the steps of a group. */
 export function planSteps(round: Round, group: string, demands: GroupDemands): Decision & Pick<SparesPlan, 'spares'> {
   const { instances, surplus } = demands
-  const goalOf = (instance: Instance) => demands.goalOf(instance) ?? requestedText(round, instance.unit.name)
   const all = [...instances, ...surplus]
   const before = round.cluster.steps(group)
-  const going = new Map<Instance, Step>()
-  for (const instance of all) {
-    if (instance.step !== undefined && !isOver(round, instance, instance.step, goalOf(instance)))
-      going.set(instance, instance.step)
+  const inProgress = (instance: Instance, step: Step): StepInProgress => {
+    const goal = demands.goalOf(instance) ?? requestedText(round, instance.unit.name)
+    return { round, instance, step, goal }
   }
 
+  // 1. End the steps that are over.
+  const going = new Map<Instance, Step>()
+  for (const instance of all) {
+    const { step } = instance
+    if (step !== undefined && !isOver(inProgress(instance, step))) going.set(instance, step)
+  }
+
+  // 2. Collect the steps that are wanted. If several concern one instance, the first of this list counts.
   const rolling = planRollingRequests(round, group, demands, going)
   const requests = planMoveRequests(round, group, all, [...going.values()])
-  const asked = onePerInstance(
-    [
-      ...transferCandidates(round, all),
-      ...demands.candidates,
-      ...requests.candidates,
-      ...rolling.candidates,
-      ...leaveCandidates(round, [...instances, ...demands.retained]),
-    ],
-    going,
-  )
-  const sparesPlan = demands.planSpares({
-    doStepsWait: asked.some(({ instance }) => !isDown(instance) && !surplus.includes(instance)),
-    areStepsUnderWay: [...going.keys(), ...asked.map(({ instance }) => instance)].some(
-      (instance) => !surplus.includes(instance),
-    ),
-    isInstanceInStep: [...going.keys()].some((instance) => !surplus.includes(instance)),
-  })
-  const { spares, spareWait, removalWait } = sparesPlan
-  const { writes: spareWrites, wait: surplusJobWait } = deferForJobs(round, sparesPlan.writes, demands.isForced)
-  const busy = new Set([
-    ...going.keys(),
-    ...asked.filter(({ instance }) => isDown(instance)).map(({ instance }) => instance),
+  const asked = onePerInstance(going, [
+    ...transferCandidates(round, all),
+    ...demands.candidates,
+    ...requests.candidates,
+    ...rolling.candidates,
+    ...leaveCandidates(round, [...instances, ...demands.retained]),
   ])
-  const eligible = [...instances, ...spares].filter(
-    (instance) => !busy.has(instance) && instance.step === undefined && !demands.isJudged(instance),
-  )
-  const recovery = planRecovery(round, all, eligible, before?.recoveries ?? [])
-  // A spare stands in for an instance, so it is not interrupted on request.
-  const candidates = onePerInstance(
-    [...asked.filter(({ instance }) => !spares.includes(instance)), ...recovery.candidates],
-    going,
-  )
-  const { admitted, waitsFor, wakeAtMs } = admitSteps(
-    round,
-    {
-      group,
-      instances,
-      steps: [...going.values()],
-      spares,
-      holdWait: demands.holdWait ?? spareWait,
-      surplusOf: demands.surplusOf,
-    },
-    candidates,
-  )
-  for (const { instance, step } of admitted) {
-    // An application reports the progress of its own update.
-    const isRevision = step.kind === 'update' && step.cause.kind !== 'replace'
-    const isOrderly = !isRevision && instance.availability === 'ready' && instance.failing === undefined
-    going.set(instance, isOrderly ? { ...step, interruptedAtMs: round.wallMs } : step)
-  }
+
+  // 3. Provide spares for these steps, and remove the other instances above the count.
+  const sparesPlan = demands.planSpares(spareNeedOf(surplus, going, asked))
+  const { spares } = sparesPlan
+  const surplusPlan = deferForJobs(round, sparesPlan.writes, demands.isForced)
+
+  // 4. Recover the failing instances that nothing else is about to replace.
+  const busy = new Set(asked.map(({ instance }) => instance).filter(isDown))
+  const idle = [...instances, ...spares].filter((instance) => instance.step === undefined && !busy.has(instance))
+  const eligible = idle.filter((instance) => !demands.isJudged(instance))
+  const recovery = planRecovery(round, all, eligible, before?.recoveries)
+
+  // 5. Admit what the budgets allow. A spare stands in for an instance, so it is not interrupted on request.
+  const candidates = onePerInstance(going, [
+    ...asked.filter(({ instance }) => !spares.includes(instance)),
+    ...recovery.candidates,
+  ])
+  const { surplusOf, holdWait = sparesPlan.spareWait } = demands
+  const input = { group, instances, steps: [...going.values()], spares, holdWait, surplusOf }
+  const admission = admitSteps(round, input, candidates)
+  assertBudgetKept(input, admission.admitted)
+  for (const candidate of admission.admitted) going.set(candidate.instance, beginStep(round, candidate))
   const records = new Map(recovery.records)
   for (const { instance, step, record } of recovery.candidates) {
     if (going.get(instance)?.cause === step.cause) records.set(instance.key, record)
   }
 
+  // 6. Store the steps, and only then act.
   const steps = [...going.values()]
   round.plannedSteps.set(group, steps)
-  // A step under way is explanation enough, and a reason that changed with each step would double the writes.
-  // A start that the agent holds back has no deadline, also while the old process still serves.
-  const isProgressing = [...going.keys()].some(
-    ({ run, isOverdue, isJobRunning }) =>
-      run !== undefined && run.status !== 'held' && !run.isHeld && !isOverdue && !isJobRunning,
-  )
-  const overdue = [...going.keys()].find(({ isOverdue }) => isOverdue)
-  const jobWait = waitsFor?.kind === 'job' ? waitsFor : (demands.jobWait ?? surplusJobWait)
-  const created = spareWrites.flatMap((write) =>
-    write.kind === 'create' && groupOf(write.unit) === group ? write.unit : [],
-  )
-  const standing = surplus.filter((each) => spares.includes(each) || before?.standIns?.includes(each.unit.name))
-  const withCompanions = (unit: string) => [unit, ...(demands.tied ?? []).map((other) => counterpart(unit, other))]
+  const waits = [
+    admission.waitsFor,
+    demands.jobWait,
+    surplusPlan.wait,
+    rolling.waitsFor,
+    demands.waitsFor,
+    sparesPlan.removalWait,
+  ]
   const after = storedSteps({
     steps,
-    waitsFor:
-      jobWait ??
-      (isProgressing
-        ? undefined
-        : (waitsFor ??
-          rolling.waitsFor ??
-          demands.waitsFor ??
-          removalWait ??
-          (overdue && waitForInstance(round, overdue)))),
-    spares: [...new Set([...surplus.map(({ unit }) => unit.name), ...created])],
-    standIns: [...new Set([...standing.map(({ unit }) => unit.name), ...created].flatMap(withCompanions))],
-    spareCreatedAtMs: created.length > 0 ? round.wallMs : before?.spareCreatedAtMs,
+    waitsFor: chooseWait(round, [...going.keys()], waits),
+    ...storedSpares(round, group, demands, spares, surplusPlan.writes),
     recoveries: [...records.values()],
   })
   const writes: readonly Write[] = [
     ...rolling.writes,
     ...(isSame(before, after) ? [] : [{ kind: 'steps', group, before, after } as const]),
-    ...[...going].flatMap(([instance, step]) => actionOf(round, instance, step, goalOf(instance))),
+    ...[...going].flatMap(([instance, step]) => stepKinds[step.kind].action(inProgress(instance, step))),
     ...requests.writes,
-    ...spareWrites,
+    ...surplusPlan.writes,
   ]
-  return {
-    writes,
-    spares,
-    wakeAtMs: earliestAfter(round.nowMs, [wakeAtMs, recovery.wakeAtMs, ...all.map(({ changesAtMs }) => changesAtMs)]),
-  }
+  const times = [admission.wakeAtMs, recovery.wakeAtMs, ...all.map(({ changesAtMs }) => changesAtMs)]
+  return { writes, spares, wakeAtMs: earliestAfter(round.nowMs, times) }
 }
 
 /** A step ends when its instance has passed or is failing, and when its action is no longer wanted or possible. */
-function isOver(round: Round, instance: Instance, step: Step, goal: UnitText | undefined): boolean {
-  const { unit, machine, hash, availability, isCurrent } = instance
-  if (step.kind === 'transfer' && round.cluster.transfer(unit.name)?.id === step.order) return false
-  if (isStepHalted(round, instance)) return true
-  if (step.kind === 'move' && machine === step.machine) return cannotMove(round, step)
-  if (wouldEndJob(round, instance, step, goal)) return true
-  if (step.kind === 'update' && hash !== step.hash) return goal?.hash !== step.hash
-  if (unit.targetState !== 'launched' || (availability === 'stopped' && isCurrent)) return true
+function isOver(inProgress: StepInProgress): boolean {
+  const { round, instance, step } = inProgress
+  const kind = stepKinds[step.kind]
+  if (isStepHalted(round, instance) || wouldEndJob(inProgress)) return true
+  if (kind.isPending(inProgress)) return kind.isAbandoned(inProgress)
+  const isMeantToRun = instance.unit.targetState === 'launched' && !(isStopped(instance) && instance.isCurrent)
+  if (!isMeantToRun) return true
   // A restart on a lost machine is pointless, and its order would be written again for ever.
-  if (step.kind === 'restart' && availability === 'lost') return true
+  if (instance.phase === 'lost') return step.kind === 'restart'
   // An update waits for an overdue instance without a step, so that it can be moved. A request has only its step.
-  if (instance.isOverdue) return step.cause.kind !== 'restart' && step.cause.kind !== 'replace'
-  return instance.hasPassed || instance.failing !== undefined || instance.isStuck
+  if (instance.phase === 'overdue') return step.cause.kind !== 'restart' && step.cause.kind !== 'replace'
+  return hasPassed(instance) || instance.failing !== undefined || instance.isStuck
 }
 
 /**
  * Whether a job has begun between the admission of a step and its action, as it may during a change of leader. The step
  * must then be admitted again. `restart` names what it ends, and the timers of a move are paused before it.
  */
-function wouldEndJob(round: Round, instance: Instance, step: Step, goal: UnitText | undefined): boolean {
-  const { kind, cause, unit, interrupts = [], machine } = step
+function wouldEndJob(inProgress: StepInProgress): boolean {
+  const { kind, cause, unit, interrupts = [], machine } = inProgress.step
   if (kind === 'move' || cause.kind === 'restart' || machine === undefined) return false
-  const isPending = actionOf(round, instance, step, goal).length > 0
-  return isPending && findRunningJob(round, [unit, ...interrupts], machine) !== undefined
+  const hasYetToAct = stepKinds[kind].action(inProgress).length > 0
+  return hasYetToAct && findRunningJob(inProgress.round, [unit, ...interrupts], machine) !== undefined
 }
 
-/** The first candidate of each instance. An instance in a step takes only an update, or a move instead of a restart. */
-function onePerInstance(candidates: readonly Candidate[], going: ReadonlyMap<Instance, Step>): readonly Candidate[] {
+/** The first candidate of each instance, among those to which the instance's present step gives way. */
+function onePerInstance(going: Going, candidates: readonly Candidate[]): readonly Candidate[] {
   const chosen = new Map<Instance, Candidate>()
   for (const candidate of candidates) {
     const { instance, step } = candidate
-    const current = going.get(instance)
-    const isWaitingToMove =
-      current?.kind === 'transfer' || (current?.kind === 'move' && current.machine === instance.machine)
-    const mayReplace =
-      step.kind === 'update'
-        ? current?.hash !== step.hash && !isWaitingToMove
-        : step.kind === 'move' && current?.kind === 'restart'
-    if (!chosen.has(instance) && (current === undefined || mayReplace)) chosen.set(instance, candidate)
+    const present = going.get(instance)
+    const isFree = present === undefined || stepKinds[present.kind].givesWayTo(step, present, instance)
+    if (isFree && !chosen.has(instance)) chosen.set(instance, candidate)
   }
   return [...chosen.values()]
 }
 
-/** The write that carries out a step, if it is still to be made. Other loops carry out a move and a transfer. */
-function actionOf({ cluster }: Round, instance: Instance, step: Step, goal: UnitText | undefined): readonly Write[] {
-  const { unit, machine, hash, run } = instance
-  if (step.kind === 'update')
-    return hash === step.hash || goal === undefined ? [] : [giveText(instance, goal, cluster.machineTexts(unit.name))]
-  if (step.kind === 'transfer') return []
-  if (step.kind === 'move') {
-    const hasLeft = machine !== undefined && machine !== step.machine
-    return hasLeft && step.avoid !== undefined && unit.ended?.machine === step.machine
-      ? [{ kind: 'forget-end', unit: unit.name }]
-      : []
+function spareNeedOf(surplus: readonly Instance[], going: Going, asked: readonly Candidate[]): SpareNeed {
+  const isRegular = (instance: Instance): boolean => !surplus.includes(instance)
+  const waiting = asked.map(({ instance }) => instance).filter(isRegular)
+  const isInstanceInStep = [...going.keys()].some(isRegular)
+  return {
+    doStepsWait: !waiting.every(isDown),
+    areStepsUnderWay: isInstanceInStep || waiting.length > 0,
+    isInstanceInStep,
   }
-  if (machine === undefined || machine !== step.machine || run === undefined || step.order === undefined) return []
-  const { order } = step
-  const isGiven = [run.order, cluster.order(unit.name, machine)].some((given = '') => given >= order)
-  return isGiven ? [] : [{ kind: 'restart', unit: unit.name, machine, order }]
 }
 
-/** The write that gives one instance a text. */
-export function giveText(
-  { unit, machine }: Instance,
-  after: UnitText,
-  machineTexts: ReadonlyMap<string, string>,
-): Write {
-  if (!unit.requirements.global || machine === undefined)
-    return { kind: 'text', unit: unit.name, before: unit.hash, after }
-  const before = machineTexts.get(machine)
-  return { kind: 'machine-text', unit: unit.name, machine, before, after: after.hash === unit.hash ? undefined : after }
+/** The stored form of a step that begins now. */
+function beginStep({ wallMs }: Round, { instance, step }: Candidate): Step {
+  // An application reports the progress of its own update.
+  const isRevision = step.kind === 'update' && step.cause.kind !== 'replace'
+  const isHealthy = instance.availability === 'ready' && instance.failing === undefined
+  return isHealthy && !isRevision ? { ...step, interruptedAtMs: wallMs } : step
+}
+
+/** The reason that is stored with a group. @param waits all reasons, the most important first */
+function chooseWait(
+  round: Round,
+  inStep: readonly Instance[],
+  waits: readonly (StepWait | undefined)[],
+): StepWait | undefined {
+  // The timers of a job are paused only while a group says that it waits for that job.
+  const jobWait = waits.find((wait) => wait?.kind === 'job')
+  // A step under way is explanation enough, and a reason that changed with each step would double the writes.
+  if (jobWait !== undefined || inStep.some(isProgressing)) return jobWait
+  const overdue = inStep.find(({ phase }) => phase === 'overdue')
+  return waits.find((wait) => wait !== undefined) ?? (overdue && waitForInstance(round, overdue))
+}
+
+/** A start that the agent holds back has no deadline, also while the old process still serves. */
+const isProgressing = ({ run, phase }: Instance): boolean =>
+  run !== undefined && !run.isHeld && !blockerByPhase[phase].isOpenEnded
+
+/** What a group stores about its instances above the count, those that `writes` create included. */
+function storedSpares(
+  { cluster, wallMs }: Round,
+  group: string,
+  { surplus, tied = [] }: GroupDemands,
+  spares: readonly Instance[],
+  writes: readonly Write[],
+): Pick<GroupSteps, 'spares' | 'standIns' | 'spareCreatedAtMs'> {
+  const before = cluster.steps(group)
+  const creations = writes.filter((write) => write.kind === 'create')
+  const created = creations.map(({ unit }) => unit).filter((unit) => groupOf(unit) === group)
+  const standing = surplus.filter((each) => spares.includes(each) || before?.standIns?.includes(each.unit.name))
+  const withCompanions = (unit: string) => [unit, ...tied.map((other) => counterpart(unit, other))]
+  return {
+    spares: [...new Set([...surplus.map(({ unit }) => unit.name), ...created])],
+    standIns: [...new Set([...standing.map(({ unit }) => unit.name), ...created].flatMap(withCompanions))],
+    spareCreatedAtMs: created.length > 0 ? wallMs : before?.spareCreatedAtMs,
+  }
 }
 
 /** The stored form has no empty lists but `steps`, and is absent if it would say nothing. */

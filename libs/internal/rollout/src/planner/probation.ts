@@ -5,8 +5,9 @@
  */
 import { type Application, type UpdateFailure, withLastRecord } from '../application.ts'
 import { addCrashes, crashesOf, provenMs } from './crashes.ts'
-import { failureOf, type GroupProgress } from './group-progress.ts'
-import type { Instance } from './instances.ts'
+import type { GroupProgress } from './group-progress.ts'
+import { endOf } from './instance-timer.ts'
+import { hasPassed, type Instance, isStopped, storedFailure } from './instances.ts'
 import type { ParsedRevision } from './parsed-revision.ts'
 import { earliestAfter, type Round } from './round.ts'
 import { isJob, needsStep, settingsOf } from './unit-text.ts'
@@ -32,7 +33,8 @@ export function beginProbation(
   const fallback = contents.good === undefined ? undefined : good
   const probation = { groups: watched.map(({ name }) => name), fallback }
   const isDoubtful = untried.length > 0 || (crashes !== undefined && fallback !== undefined)
-  if (!isDoubtful && (fallback === undefined || watched.length === 0)) return { revisions, good: newest?.number }
+  const mayFallBack = fallback !== undefined && watched.length > 0
+  if (!isDoubtful && !mayFallBack) return { revisions, good: newest?.number }
   const needsManualRollback =
     contents.good !== undefined &&
     (removesData(contents.good, contents.last) || (!isDoubtful && retiresSecret(contents.good, contents.last)))
@@ -71,7 +73,7 @@ export function planProbation(
     crashesMax,
   )
   const broken = servers.find((each) => each.failure !== undefined && !isRecovered(each))
-  const failure: UpdateFailure | undefined = counted?.failure ?? (broken && failureOf(broken))
+  const failure: UpdateFailure | undefined = counted?.failure ?? (broken && storedFailure(broken, broken.failure))
   if (failure === undefined) return { after: counted?.application, wakeAtMs }
   return { after: { ...withLastRecord(application, { failure }), good: probation.fallback }, wakeAtMs }
 }
@@ -80,13 +82,13 @@ export function planProbation(
 const isRecovered = ({ run, failing, settings }: Instance): boolean =>
   run?.status === 'failed' && failing !== undefined && settings.recover !== 'no'
 
-function provenAtMsOf({ hasPassed, timer, run }: Instance): number {
-  if (!hasPassed || timer === undefined) return Number.POSITIVE_INFINITY
-  return run?.status === 'succeeded' ? 0 : timer.invokedAtMs + provenMs
+function provenAtMsOf(instance: Instance): number {
+  if (!hasPassed(instance)) return Number.POSITIVE_INFINITY
+  return instance.run?.status === 'succeeded' ? 0 : endOf(instance.timer?.invokedAtMs, provenMs)
 }
 
 const runningGoal = ({ instances, goalOf }: GroupProgress): readonly Instance[] =>
-  instances.filter((each) => each.availability !== 'stopped' && each.hash === goalOf(each)?.hash)
+  instances.filter((each) => !isStopped(each) && each.hash === goalOf(each)?.hash)
 
 const hasNewProcess = ({ goal, good }: GroupProgress): boolean =>
   goal?.targetState === 'launched' &&
@@ -94,7 +96,7 @@ const hasNewProcess = ({ goal, good }: GroupProgress): boolean =>
 
 /** Whether an operator has stopped instances of the group, and no other one has passed with its text. */
 const isUntried = ({ cluster }: Round, group: GroupProgress): boolean =>
-  !runningGoal(group).some(({ hasPassed }) => hasPassed) &&
+  !runningGoal(group).some(hasPassed) &&
   ([...group.instanceNames].some((unit) => cluster.unit(unit)?.targetState !== 'launched') ||
     group.instances.some(({ run }) => run?.status === 'stopped'))
 

@@ -4,8 +4,8 @@ import type { StepCause } from '../facts/cause.ts'
 import { briefFailure } from '../facts/failure.ts'
 import type { Recovery, Step } from '../steps.ts'
 import type { Candidate } from './admission.ts'
-import { isGivenUp } from './instance-timer.ts'
-import type { Instance } from './instances.ts'
+import { endOf, isGivenUp } from './instance-timer.ts'
+import { hasPassed, type Instance } from './instances.ts'
 import { restartStep } from './requested-steps.ts'
 import { earliestAfter, type Round } from './round.ts'
 import { isJob } from './unit-text.ts'
@@ -28,7 +28,7 @@ export function planRecovery(
   round: Round,
   instances: readonly Instance[],
   eligible: readonly Instance[],
-  stored: readonly Recovery[],
+  stored: readonly Recovery[] = [],
 ) {
   const { nowMs, wallMs } = round
   const times: number[] = []
@@ -39,7 +39,7 @@ export function planRecovery(
     if (instance?.hash !== record.hash) continue
     const failedOn = record.failedOn.filter(({ atMs }) => atMs + avoidMs > wallMs)
     // The pauses begin again when the instance has been ready for as long as the longest of them.
-    const stableAtMs = (instance.timer?.readySinceMs ?? Number.POSITIVE_INFINITY) + pauses.maxMs
+    const stableAtMs = endOf(instance.timer?.readySinceMs, pauses.maxMs)
     times.push(stableAtMs, ...failedOn.map(({ atMs }) => nowMs + atMs + avoidMs - wallMs))
     if (nowMs < stableAtMs) records.set(record.instance, { ...record, failedOn })
     else if (failedOn.length > 0)
@@ -49,14 +49,16 @@ export function planRecovery(
   const attemptsOf = ({ key }: Instance): number => records.get(key)?.attempts ?? 0
   const due = eligible.filter((instance) => {
     const { failing, settings, run, timer, unit } = instance
-    if (failing === undefined || run === undefined || settings.recover === 'no' || isJob(unit)) return false
+    if (failing === undefined || run === undefined) return false
+    if (settings.recover === 'no' || isJob(unit)) return false
     const dueAtMs = failing.sinceMs + (attemptsOf(instance) === 0 ? 0 : backoffMs(pauses, attemptsOf(instance) - 1))
     times.push(dueAtMs)
     // An instance that is ready at this moment may be about to pass, for example because its database is back.
-    return nowMs >= dueAtMs && (run.status === 'unready' || isGivenUp(run) || timer?.restartedAtMs === nowMs)
+    const isDownNow = run.status === 'unready' || isGivenUp(run) || timer?.restartedAtMs === nowMs
+    return nowMs >= dueAtMs && isDownNow
   })
   // If no instance works, the cause is probably elsewhere, and restarting all at once would add to the damage.
-  const isGroupUp = instances.some(({ hasPassed }) => hasPassed)
+  const isGroupUp = instances.some(hasPassed)
   const isBusy = instances.some(({ step, availability }) => step !== undefined && availability !== 'lost')
   const chosen = isGroupUp
     ? due
@@ -78,12 +80,8 @@ function recover(round: Round, instance: Instance, before: Recovery | undefined)
   }
   const avoid = record.failedOn.map((each) => each.machine)
   const isRestartFutile = isGivenUp(run) || before?.restartedOn === machine
-  if (
-    settings.recover === 'move' &&
-    isRestartFutile &&
-    !unit.requirements.global &&
-    round.cluster.canMove(unit.name, { avoid })
-  ) {
+  const mayMove = settings.recover === 'move' && !unit.requirements.global
+  if (mayMove && isRestartFutile && round.cluster.canMove(unit.name, { avoid })) {
     const step: Step = { kind: 'move', unit: unit.name, machine, avoid, cause }
     const failedOn = [...record.failedOn.filter((each) => each.machine !== machine), { machine, atMs: round.wallMs }]
     return { instance, step, record: { ...record, restartedOn: undefined, failedOn } }

@@ -6,6 +6,7 @@ import type { StepCause } from '../facts/cause.ts'
 import { groupOf, rebalanceCause, type Step, type StepRequest } from '../steps.ts'
 import type { Candidate } from './admission.ts'
 import type { Instance } from './instances.ts'
+import { isRegistered, type StoredUnit } from './observation.ts'
 import type { Round, Write } from './round.ts'
 
 /** A step that restarts an instance where it is. */
@@ -26,6 +27,10 @@ export const restartStep = (
 export const cannotMove = ({ cluster }: Round, { unit, to, avoid }: Pick<Step, 'unit' | 'to' | 'avoid'>): boolean =>
   !cluster.canMove(unit, { to, avoid }) && !cluster.isAnyMachineMissing()
 
+/** Whether no machine can run a unit, and not only because machines have not registered again yet. */
+export const fitsNowhere = ({ cluster }: Round, unit: StoredUnit): boolean =>
+  !cluster.isAnyMachineMissing() && !cluster.canPlace(unit.name, unit)
+
 /** A move for each oneshot or instance with a budget that should leave its machine and fits elsewhere. Others do not wait for a step. */
 export function leaveCandidates({ cluster }: Round, instances: readonly Instance[]): readonly Candidate[] {
   return instances.flatMap((instance) => {
@@ -33,7 +38,7 @@ export function leaveCandidates({ cluster }: Round, instances: readonly Instance
     if (unit.requirements.global || machine === undefined) return []
     if (settings.maxUnavailable === undefined && !leavesByStep(unit)) return []
     const { status, isDrainForced, drainCause = 'drain' } = cluster.machine(machine)
-    if (status === 'lost' || status === 'missing' || step?.kind === 'move') return []
+    if (!isRegistered(status) || step?.kind === 'move') return []
     const cause = status === 'draining' ? { kind: drainCause, machine } : cluster.reasonToLeave(unit.name, machine)
     if (cause === undefined || !cluster.canMove(unit.name, {})) return []
     return [{ instance, step: { kind: 'move', unit: unit.name, machine, cause }, isForced: isDrainForced }]
@@ -95,9 +100,11 @@ const isBusy = ({ cluster }: Round, unit: string, machine: string): boolean =>
   })
 
 function isOpen(round: Round, request: StepRequest, { unit, machine, step }: Instance): boolean {
-  if (machine === undefined) return false
-  if (unit.requirements.global || machine !== (request.machine ?? machine) || machine === request.to) return false
+  if (machine === undefined || unit.requirements.global) return false
+  const { machine: from = machine, to } = request
+  const hasMoved = machine !== from || machine === to
+  if (hasMoved) return false
   if (request.cause === rebalanceCause && isBusy(round, unit.name, machine)) return false
   const isWritten = step?.kind === 'move' && (request.machine === undefined || step.machine === machine)
-  return !isWritten && !cannotMove(round, { unit: unit.name, to: request.to })
+  return !isWritten && !cannotMove(round, { unit: unit.name, to })
 }

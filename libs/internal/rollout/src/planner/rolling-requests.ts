@@ -8,10 +8,12 @@ import type { StepWait } from '../facts/wait.ts'
 import type { Step, StepRequest } from '../steps.ts'
 import { type Candidate, compareByTurn } from './admission.ts'
 import { isLeaving } from './group-progress.ts'
-import { type Instance, isDown, waitForInstance, withProblem } from './instances.ts'
+import { restartsOf } from './instance-timer.ts'
+import { hasPassed, type Instance, isDown, storedFailure, waitForInstance, withProblem } from './instances.ts'
 import type { UnitText } from './observation.ts'
-import { restartStep } from './requested-steps.ts'
+import { fitsNowhere, restartStep } from './requested-steps.ts'
 import type { Round, Write } from './round.ts'
+import { hasTakenOrder } from './step-kinds.ts'
 import { isServer } from './unit-text.ts'
 
 /** A unit's request, with the instances that it covers. */
@@ -103,13 +105,11 @@ const isStepOf = ({ kind, hash, order }: StepRequest, step: Step | undefined): b
 
 /** Whether the instance is in its step for this request, or has had it. */
 const hasBegun = (request: StepRequest, { step, hash, run }: Instance): boolean =>
-  isStepOf(request, step) ||
-  hash === request.hash ||
-  (request.order !== undefined && (run?.order ?? '') >= request.order)
+  isStepOf(request, step) || hash === request.hash || hasTakenOrder(run?.order, request.order)
 
 /** Whether an instance must pass before the next goes down. Otherwise each retry of a bad version would cost one more. */
 function isSuspect({ cluster }: Round, request: StepRequest, instance: Instance): boolean {
-  if (instance.hasPassed) return false
+  if (hasPassed(instance)) return false
   const own = cluster.request(instance.unit.name)
   if (own?.hash === request.hash && isAbout(own?.failure, instance)) return true
   return instance.hash === request.hash && (instance.availability === 'ready' || instance.availability === 'unready')
@@ -150,26 +150,23 @@ function findFailure(round: Round, active: readonly Rolling[], all: readonly Ins
     ({ hash, unit, timer }) => unforcedTexts.has(hash) && (timer?.restartedAtMs === round.nowMs || hash !== unit.hash),
   )
   for (const instance of [...inStep, ...earlier]) {
-    const found = failureOf(round, instance)
-    if (found === undefined) continue
-    const { reason, log, invocation } = found
-    return { unit: instance.unit.name, machine: instance.machine, reason, log, invocation }
+    const failure = failureOf(round, instance)
+    if (failure !== undefined) return storedFailure(instance, failure)
   }
   return undefined
 }
 
 /** Stricter than in the update of an application, because nothing rolls a bad version back. */
-function failureOf({ cluster }: Round, instance: Instance): Instance['failure'] {
+function failureOf(round: Round, instance: Instance): Instance['failure'] {
   const { unit, hash, step, run, timer, availability, isCurrent, settings, failure } = instance
   if (step?.kind === 'update' && hash !== step.hash) return undefined
   if (failure !== undefined) return failure
-  const { now = 0, atPass = 0 } = timer?.restarts ?? {}
+  const { now, atPass } = restartsOf(timer)
   if (now > atPass) return withProblem({ kind: 'unstable', minReadyMs: settings.minReadyMs }, timer?.problem)
-  if (availability === 'unplaced' && !cluster.isAnyMachineMissing() && !cluster.canPlace(unit.name, unit))
-    return { reason: { kind: 'no-machine' } }
+  if (availability === 'unplaced' && fitsNowhere(round, unit)) return { reason: { kind: 'no-machine' } }
   if (!isCurrent || step === undefined) return undefined
   if (run?.status === 'skipped' && !unit.requirements.global) return withProblem({ kind: 'failed' }, run.problem)
-  const text = step.hash === undefined ? undefined : cluster.text(step.hash)
+  const text = step.hash === undefined ? undefined : round.cluster.text(step.hash)
   return run?.status === 'succeeded' && text !== undefined && isServer(text) ? { reason: { kind: 'quit' } } : undefined
 }
 
@@ -183,7 +180,7 @@ function advanceRequest(
   const change = (after: StepRequest | undefined): Write => ({ kind: 'request', unit, before: request, after })
   if (request.failure !== undefined) {
     const failed = all.find((each) => isAbout(request.failure, each))
-    const isResolved = failed?.unit.targetState !== 'launched' || (failed.hasPassed && failed.run?.status === 'ready')
+    const isResolved = failed?.unit.targetState !== 'launched' || (hasPassed(failed) && failed.run?.status === 'ready')
     return isResolved ? [change(undefined)] : []
   }
   // The ID of the order tells every leader which instances have been restarted for this request.

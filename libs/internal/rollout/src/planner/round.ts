@@ -68,4 +68,16 @@ export type Decision = { readonly writes: readonly Write[]; readonly wakeAtMs: n
 
 /** The earliest of the times that lie ahead. */
 export const earliestAfter = (nowMs: number, times: readonly number[]): number =>
-  times.reduce((first, atMs) => (atMs > nowMs && atMs < first ? atMs : first), Number.POSITIVE_INFINITY)
+  times.reduce((first, atMs) => (atMs > nowMs ? Math.min(first, atMs) : first), Number.POSITIVE_INFINITY)
+
+/** A decision that no passing of time changes. */
+export const only = (writes: readonly Write[]): Decision => ({ writes, wakeAtMs: Number.POSITIVE_INFINITY })
+
+/** The writes of all these decisions in order, and the earliest of their times. */
+export const merge = ({ nowMs }: Round, decisions: readonly Decision[]): Decision => ({
+  writes: decisions.flatMap(({ writes }) => writes),
+  wakeAtMs: earliestAfter(
+    nowMs,
+    decisions.map(({ wakeAtMs }) => wakeAtMs),
+  ),
+})

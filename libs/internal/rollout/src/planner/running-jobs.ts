@@ -1,4 +1,5 @@
 /** A oneshot runs to its end: whatever would stop it, or a unit that it needs, waits unless it is forced. */
+import { match } from 'ts-pattern'
 import type { StepWait } from '../facts/wait.ts'
 import type { Instance } from './instances.ts'
 import type { StoredUnit, UnitText } from './observation.ts'
@@ -73,8 +74,11 @@ function unitsStoppedBy(round: Round, write: Write): Iterable<string> {
 function stopsUnit({ cluster }: Round, write: UnitWrite): boolean {
   const unit = cluster.unit(write.unit)
   if (unit === undefined) return false
-  if (write.kind === 'target-state')
-    return write.after === 'inactive' || (write.after === 'loaded' && write.before === 'launched')
-  if (write.kind !== 'text') return write.kind === 'destroy'
-  return write.skipsRun === true || unit.requirements.global !== requirementsOf(unit.name, write.after).global
+  return match(write)
+    .with({ kind: 'destroy' }, () => true)
+    .with({ kind: 'target-state', after: 'inactive' }, () => true)
+    .with({ kind: 'target-state', before: 'launched', after: 'loaded' }, () => true)
+    .with({ kind: 'text', skipsRun: true }, () => true)
+    .with({ kind: 'text' }, ({ after }) => unit.requirements.global !== requirementsOf(unit.name, after).global)
+    .otherwise(() => false)
 }

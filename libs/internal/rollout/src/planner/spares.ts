@@ -6,9 +6,10 @@
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { StepWait } from '../facts/wait.ts'
 import { instanceName } from '../revision-instances.ts'
-import { asBlocker, type Instance, isDown, waitForInstance } from './instances.ts'
+import { asBlocker, hasYetToPass, type Instance, isDown, isStopped, waitForInstance } from './instances.ts'
 import type { UnitText } from './observation.ts'
 import type { GroupSpec } from './parsed-revision.ts'
+import { fitsNowhere } from './requested-steps.ts'
 import type { Round, Write } from './round.ts'
 import { settingsOf } from './unit-text.ts'
 
@@ -60,65 +61,74 @@ export const createUnit = (
 
 /** Chooses the spares among the instances above the count, creates the missing ones, and removes what is not needed. */
 export function planSpares(round: Round, input: SparesInput, need: SpareNeed): SparesPlan {
-  const { doStepsWait, areStepsUnderWay, isInstanceInStep } = need
-  const { cluster } = round
   const { instances, surplus, text } = input
-  const count = text !== undefined && (doStepsWait || areStepsUnderWay) ? settingsOf(text).maxSurge : 0
+  const count = text !== undefined && need.areStepsUnderWay ? settingsOf(text).maxSurge : 0
   if (count === 0 && surplus.length === 0) return { spares: [], writes: [] }
-  const isSure = !cluster.isAnyMachineMissing()
-  const isStranded = ({ unit, availability }: Instance): boolean =>
-    isSure && (availability === 'unplaced' || availability === 'lost') && !cluster.canPlace(unit.name, unit)
-  const isUsable = (instance: Instance): boolean =>
-    instance.hash === text?.hash &&
-    // Another spare would be skipped too.
-    (instance.availability !== 'stopped' || instance.run?.status === 'skipped') &&
-    !isStranded(instance) &&
-    !isDraining(round, instance)
-  const spares = surplus.filter(isUsable).slice(0, count)
+  const isAnyMachineMissing = round.cluster.isAnyMachineMissing()
+  const spares = surplus.filter((instance) => mayBeSpare(round, instance, text)).slice(0, count)
 
   // An instance that fits nowhere gets the machine of one above the count.
-  const isInstanceStranded = instances.some(isStranded)
-  const yielding = isInstanceStranded
-    ? surplus.findLast((each) => each.machine !== undefined && each.availability !== 'lost')
-    : undefined
-  if (yielding !== undefined)
+  const isInstanceStranded = instances.some((instance) => isStranded(round, instance))
+  const yielding = surplus.findLast(({ machine, phase }) => machine !== undefined && phase !== 'lost')
+  if (isInstanceStranded && yielding !== undefined)
     return { spares: [], writes: [destroy(yielding)], spareWait: { kind: 'spare-yields', unit: yielding.unit.name } }
 
-  const needed = instances.find(({ availability, hasPassed }) => availability !== 'stopped' && !hasPassed)
-  const doAllServe = needed === undefined && !isInstanceInStep && [...input.instanceNames].every(cluster.unit)
-  const isComplete = doAllServe && !areStepsUnderWay
-  const unwanted = surplus.filter((instance) => !spares.includes(instance) && !input.retained.includes(instance))
-  const removed = unwanted.filter((instance) => isComplete || isDown(instance) || instance.availability === 'lost')
-  // An instance with another text cannot become a spare, and may take the only room for one. It goes between two steps.
-  // The new spare does not wait for that, because `heldCompanions` may keep the instance.
-  const superseded =
-    doAllServe && text !== undefined
-      ? unwanted.filter((each) => each.hash !== text.hash && !removed.includes(each))
-      : []
-  const removalWait = needed && removed.length < unwanted.length ? waitForInstance(round, needed) : undefined
+  const { removed, superseded, removalWait } = planSurplus(round, input, need, spares)
   const completions = spares.flatMap(({ unit }) => createCompanions(round, input, unit.name))
-  const plan = { spares, writes: [...[...removed, ...superseded].map(destroy), ...completions], removalWait }
-
   // A failing spare fails an update. Other steps go on without it.
-  const pending = spares.find(
-    ({ availability, hasPassed, failing }) => availability !== 'stopped' && !hasPassed && failing === undefined,
-  )
-  const spareWait: StepWait | undefined = pending && { kind: 'spare', blocker: asBlocker(round, pending) }
-  if (text === undefined || !doStepsWait || spares.length >= count || isInstanceStranded) return { ...plan, spareWait }
+  const pending = spares.find((spare) => hasYetToPass(spare) && spare.failing === undefined)
+  const planWith = (otherWait?: StepWait): SparesPlan => ({
+    spares,
+    writes: [...[...removed, ...superseded].map(destroy), ...completions],
+    removalWait,
+    spareWait: pending === undefined ? otherWait : { kind: 'spare', blocker: asBlocker(round, pending) },
+  })
+
+  const lacksSpare = need.doStepsWait && spares.length < count
+  if (text === undefined || !lacksSpare || isInstanceStranded) return planWith()
   // One change at a time: the next round sees which names and machines are free.
-  if (removed.length > 0 || spares.some(({ machine }) => machine === undefined))
-    return { ...plan, spareWait: spareWait ?? { kind: 'spare-starting' } }
+  const isChanging = removed.length > 0 || spares.some(({ machine }) => machine === undefined)
+  if (isChanging) return planWith({ kind: 'spare-starting' })
   const name = freeInstanceName(round, input)
-  if (!cluster.canPlace(name, text, missingCompanions(round, input, name)))
-    return { ...plan, spareWait: spareWait ?? (isSure ? undefined : { kind: 'machines-missing' }) }
+  if (!round.cluster.canPlace(name, text, missingCompanions(round, input, name)))
+    return planWith(isAnyMachineMissing ? { kind: 'machines-missing' } : undefined)
+  const creation = [
+    ...createCompanions(round, input, name),
+    ...createUnit(round, input.application, name, text, 'launched'),
+  ]
   return {
-    ...plan,
-    writes: [
-      ...superseded.map(destroy),
-      ...createCompanions(round, input, name),
-      ...createUnit(round, input.application, name, text, 'launched'),
-    ],
+    ...planWith(),
+    writes: [...superseded.map(destroy), ...creation],
     spareWait: { kind: 'spare-starting', unit: name },
+  }
+}
+
+function mayBeSpare(round: Round, instance: Instance, text: UnitText | undefined): boolean {
+  if (instance.hash !== text?.hash) return false
+  // A skipped spare is kept, because another spare would be skipped too.
+  if (isStopped(instance) && instance.run?.status !== 'skipped') return false
+  return !isStranded(round, instance) && !isDraining(round, instance)
+}
+
+const isStranded = (round: Round, { unit, availability }: Instance): boolean =>
+  (availability === 'unplaced' || availability === 'lost') && fitsNowhere(round, unit)
+
+/** Which of the instances above the count go now, and what the others wait for. */
+function planSurplus(round: Round, input: SparesInput, need: SpareNeed, spares: readonly Instance[]) {
+  const { instances, instanceNames, surplus, retained, text } = input
+  const needed = instances.find(hasYetToPass)
+  const doAllServe = needed === undefined && !need.isInstanceInStep && [...instanceNames].every(round.cluster.unit)
+  const isComplete = doAllServe && !need.areStepsUnderWay
+  const staying = new Set([...spares, ...retained])
+  const unwanted = surplus.filter((instance) => !staying.has(instance))
+  const isRemoved = (instance: Instance): boolean => isComplete || isDown(instance) || instance.phase === 'lost'
+  const waiting = unwanted.filter((instance) => !isRemoved(instance))
+  return {
+    removed: unwanted.filter(isRemoved),
+    // An instance with another text cannot become a spare, and may take the only room for one. It goes between two steps.
+    // The new spare does not wait for that, because `heldCompanions` may keep the instance.
+    superseded: doAllServe && text !== undefined ? waiting.filter(({ hash }) => hash !== text.hash) : [],
+    removalWait: needed !== undefined && waiting.length > 0 ? waitForInstance(round, needed) : undefined,
   }
 }
 

@@ -3,15 +3,17 @@ import { getOrCreate, groupBy } from '@cluster/prelude'
 import { unavailableLimit } from '../budget.ts'
 import { briefFailure } from '../facts/failure.ts'
 import type { Blocker, Wait } from '../facts/wait.ts'
-import { blockerIn, keysOf, openLedger } from '../planner/admission.ts'
 import {
   asBlocker,
+  hasYetToPass,
   type Instance,
   isDown,
   keepTimers,
   observeInstances,
   waitForInstance,
 } from '../planner/instances.ts'
+import { blockerIn, keysOf, openLedger } from '../planner/ledger.ts'
+import { blockerByPhase } from '../planner/phases.ts'
 import type { Round } from '../planner/round.ts'
 import { findRunningJob } from '../planner/running-jobs.ts'
 import { groupOf } from '../steps.ts'
@@ -40,6 +42,11 @@ const awaitedUnitsMax = 200
 const invocationOf = ({ run }: Instance): string | undefined => run?.invocation?.slice(-8)
 
 const waitForUnit = (unit: string, state: Blocker['state']): Wait => ({ kind: 'instance', blocker: { unit, state } })
+
+function isAboutToStart({ phase, availability, failing }: Instance): boolean {
+  if (availability !== 'unready') return availability === 'unknown'
+  return failing === undefined && !blockerByPhase[phase].isOpenEnded
+}
 
 /** Creates the checks for one plan. Call `keepTimers` at its end. */
 export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMachine) {
@@ -133,14 +140,7 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
       if (stopping !== undefined) return waitForUnit(stopping.unit.name, 'stopping')
       // The store may be away during the reboot, and a unit that has not started by then could not.
       const starting = instancesOf(unitsFrom(machine), machine).find(
-        ({ machine: place, availability, failing, isOverdue, isJobRunning, run }) =>
-          place !== machine &&
-          (availability === 'unknown' ||
-            (availability === 'unready' &&
-              failing === undefined &&
-              !isOverdue &&
-              !isJobRunning &&
-              run?.status !== 'held')),
+        (instance) => instance.machine !== machine && isAboutToStart(instance),
       )
       if (starting !== undefined) return waitForInstance(round, starting)
       return cluster.isAnyMachineMissing() ? { kind: 'machines-missing' } : undefined
@@ -164,7 +164,7 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
         // A state from before the reboot, ready or stopped, may outlive it by some seconds.
         if (invocation !== undefined && invocationOf(instance) === invocation && instance.run?.status !== 'succeeded')
           return waitForUnit(unit, 'unknown')
-        if (instance.hasPassed || instance.availability === 'stopped') return []
+        if (!hasYetToPass(instance)) return []
         const failure = instance.failing && briefFailure(instance.failing.reason)
         return { kind: 'instance', blocker: asBlocker(round, instance), failure }
       })

@@ -1,0 +1,87 @@
+/** The record of an application when its update begins, fails or ends. */
+import { type Application, automaticRollbackTarget, type UpdateFailure, withLastRecord } from '../application.ts'
+import { createPredecessorFinder } from '../renames.ts'
+import { groupOf } from '../steps.ts'
+import { type ApplicationContext, mayRollBack } from './application-context.ts'
+import type { GroupProgress } from './group-progress.ts'
+import type { ParsedRevision } from './parsed-revision.ts'
+import { beginProbation } from './probation.ts'
+import type { Round } from './round.ts'
+import { needsStart } from './update-group.ts'
+
+/** Notes what the update finds when it begins. An instance that an operator stops from now on stays stopped. */
+export function beginUpdate(
+  { cluster }: Round,
+  { name, application }: ApplicationContext,
+  groups: readonly GroupProgress[],
+): Application {
+  const unitsToStart = groups.flatMap(({ goal, instances }) => {
+    if (goal === undefined) return []
+    const idle = new Set(instances.filter(needsStart).map(({ unit }) => unit.name))
+    return [...goal.instances.keys()].filter((unitName) => {
+      const unit = cluster.unit(unitName)
+      // A new anchor is loaded before its turn, and started in it.
+      if (unit === undefined) return goal.isAnchor && goal.targetState === 'launched'
+      return unit.targetState !== goal.targetState || idle.has(unitName)
+    })
+  })
+  const takenOver = groups
+    .filter(
+      ({ good, instances, instanceNames }) =>
+        good === undefined &&
+        instances.some(({ unit }) => instanceNames.has(unit.name) && cluster.owner(unit.name) !== name),
+    )
+    .map((group) => group.name)
+  return { ...(takenOver.length === 0 ? application : withLastRecord(application, { takenOver })), unitsToStart }
+}
+
+/** Begins the rollback of an update in which this group has failed, or halts the update. */
+export function failUpdate(context: ApplicationContext, group: string, failure: UpdateFailure): Application {
+  const { application, contents } = context
+  const { last, good } = contents
+  if (application.state === 'rolling-back') {
+    return { ...withLastRecord(application, { outcome: 'halted' }), state: 'halted', rollbackFailure: failure }
+  }
+  const hasWayBack = good !== undefined && automaticRollbackTarget(application) !== undefined
+  if (!hasWayBack || !mayRollBack(context, group) || wouldRunTwice(context)) {
+    return { ...withLastRecord(application, { outcome: 'halted', failure }), state: 'halted' }
+  }
+  // The failed revision may have changed the target states of these groups, or begun to remove them.
+  const changed = [...good.groups.values()].filter(
+    ({ name, targetState }) => last.groups.get(name)?.targetState !== targetState,
+  )
+  const unitsToStart = [
+    ...new Set([...(application.unitsToStart ?? []), ...changed.flatMap(({ instances }) => [...instances.keys()])]),
+  ]
+  return { ...withLastRecord(application, { failure }), state: 'rolling-back', unitsToStart }
+}
+
+/** Whether a rollback would start a renamed unit again, while its successor stays. */
+function wouldRunTwice(context: ApplicationContext): boolean {
+  const { contents } = context
+  const unitsOf = (revision?: ParsedRevision) =>
+    [...(revision?.groups.values() ?? [])].flatMap(({ instances }) =>
+      Array.from(instances, ([name, text]) => ({ name, ...text })),
+    )
+  const before = new Map(unitsOf(contents.good).map((unit) => [unit.name, unit]))
+  const predecessorsOf = createPredecessorFinder(
+    [...before.values()].filter(({ name }) => !contents.last.groups.has(groupOf(name))),
+  )
+  return unitsOf(contents.last).some(
+    (unit) => predecessorsOf(unit, before.get(unit.name)).length > 0 && !mayRollBack(context, groupOf(unit.name)),
+  )
+}
+
+/** Ends an update or a rollback whose groups are all through. */
+export function finishUpdate(
+  round: Round,
+  { application, contents }: ApplicationContext,
+  groups: readonly GroupProgress[],
+): Application {
+  const state = application.state === 'rolling-back' ? 'rolled-back' : 'done'
+  const { revisions, scale, good, preferredMachines } = withLastRecord(application, { outcome: state })
+  if (state === 'rolled-back') return { state, revisions, good, scale, preferredMachines, unitsToStart: [] }
+  const kept = Object.entries(scale).filter(([group]) => contents.last.groups.has(group))
+  const verdict = beginProbation(round, { ...application, revisions }, contents, groups)
+  return { state, ...verdict, scale: Object.fromEntries(kept), preferredMachines, unitsToStart: [] }
+}

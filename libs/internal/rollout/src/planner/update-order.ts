@@ -1,0 +1,60 @@
+/** Decides whose turn it is in an update: which groups may begin, and whether what the revision has dropped may go. */
+import type { ApplicationContext } from './application-context.ts'
+import { findSuspect } from './crashes.ts'
+import type { GroupProgress } from './group-progress.ts'
+import { findHandovers } from './handover.ts'
+import { asBlocker } from './instances.ts'
+import { setTargetState } from './removal.ts'
+import type { Round } from './round.ts'
+import { isJob } from './unit-text.ts'
+import type { GroupTurn } from './update-group.ts'
+
+export type UpdateOrder = ReturnType<typeof orderUpdate>
+
+/** @param leaving the groups that the application owns, and is not to have */
+export function orderUpdate(
+  round: Round,
+  { name, application, contents, isUpdating, isRollback }: ApplicationContext,
+  groups: readonly GroupProgress[],
+  leaving: readonly string[],
+) {
+  const { last, good = last } = contents
+  const { order } = application.state === 'rolling-back' ? good : last
+  const updating = isUpdating ? groups : []
+  const unfinished = new Set(updating.filter(({ isUpdated }) => !isUpdated).map((group) => group.name))
+  const handovers = findHandovers(round, name, updating, leaving)
+  const givers = new Set([...handovers.values()].flatMap((handover) => handover.givers))
+
+  const earlierGroupOf = ({ name: group, goal }: GroupProgress): string | undefined => {
+    // A job does not run in a rollback, and the groups after it cannot start again while it has failed.
+    if (isRollback && goal !== undefined && isJob(goal.text)) return undefined
+    // An earlier group may be waiting for this one's data.
+    if (givers.has(group)) return undefined
+    return [...(isRollback ? order.later : order.earlier).get(group)].find((other) => unfinished.has(other))
+  }
+  const turnOf = (group: GroupProgress): GroupTurn => {
+    const handover = handovers.get(group.name)
+    const blockedBy = earlierGroupOf(group) ?? handover?.predecessors[0]?.name ?? handover?.givers[0]
+    return { ...group, blockedBy, open: blockedBy === undefined ? group.goal : undefined }
+  }
+  const predecessors = groups
+    .filter((group) => earlierGroupOf(group) === undefined)
+    .flatMap((group) => handovers.get(group.name)?.predecessors ?? [])
+
+  const servers = groups.flatMap((group) => group.servers)
+  const suspect = findSuspect(round, application, servers)
+  return {
+    groups: groups.map(turnOf),
+    leaving,
+    /** A predecessor is only unloaded: a halted update would create a missing one again, beside its successor. */
+    unloads: predecessors
+      .filter(({ targetState }) => targetState !== 'inactive')
+      .map((unit) => setTargetState(unit, 'inactive')),
+    isRemovalDue: unfinished.size === 0 && application.state !== 'halted' && suspect === undefined,
+    /** Set while an instance that has crashed with its new text has yet to stay up. */
+    crashWait:
+      suspect && ({ kind: 'instance', blocker: { ...asBlocker(round, suspect.instance), state: 'crashed' } } as const),
+    /** The monotonic time at which `crashWait` ends. */
+    wakeAtMs: suspect?.untilMs ?? Number.POSITIVE_INFINITY,
+  }
+}
