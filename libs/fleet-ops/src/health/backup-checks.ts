@@ -1,5 +1,5 @@
 /** Reports backups that fail or are late, and tells a pause for a backup or a transfer from an outage. Pure. */
-import type { FleetBackup, UnitStatusKind } from '@cluster/fleet-api'
+import { type FleetBackup, statusMeanings } from '@cluster/fleet-api'
 import { isBackupUnit } from '@cluster/rollout'
 import {
   backupCommand,
@@ -16,17 +16,6 @@ import type { ClusterFacts } from './facts.ts'
 import { type ClusterProblem, subjectText } from './problem.ts'
 import type { WorkInProgress } from './transitions.ts'
 import type { UnitHealth } from './unit-health.ts'
-
-/** The units of a set go through these states while they are stopped and started on purpose. */
-const pauseStates: readonly UnitStatusKind[] = [
-  'waiting',
-  'stopping',
-  'stopped',
-  'not-loaded',
-  'pulling',
-  'starting',
-  'stray',
-]
 
 /** The first probes of a health check may fail, as they do while a database opens its files. */
 const isStarting = (health: UnitHealth | undefined): boolean =>
@@ -67,7 +56,7 @@ export function assessBackups({ homes, nowMs }: ClusterFacts, healths: readonly 
       if (backup === undefined) return false
       if (reason?.kind === 'paused') return true
       const phase = findActiveTransfer(backup)?.phase
-      if (phase === 'final' || phase === 'install' || phase === 'switch') return pauseStates.includes(kind)
+      if (phase === 'final' || phase === 'install' || phase === 'switch') return statusMeanings[kind].isPartOfTransfer
       if (isBackingUp(backup)) return kind === 'stopping' || isStarting(health)
       return hasJustBackedUp(backup) && isStarting(health)
     },

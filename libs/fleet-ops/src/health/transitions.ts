@@ -1,20 +1,12 @@
 /** Tells a unit that is in an orderly move, restart or first start from one that has a problem. Pure. */
-import type { UnitStatusKind } from '@cluster/fleet-api'
+
+import { statusMeanings } from '@cluster/fleet-api'
 import { groupBy } from '@cluster/prelude'
 import type { ClusterFacts } from './facts.ts'
 import type { UnitHealth } from './unit-health.ts'
 
 /** `status` must report a unit that has not run for 30 s. The margin is for the delay of reports, and for clock skew. */
 const downtimeMsMax = 25_000
-
-const transientStates: readonly UnitStatusKind[] = [
-  'stopped',
-  'stopping',
-  'not-loaded',
-  'starting',
-  'pulling',
-  'waiting',
-]
 
 type Transition = NonNullable<NonNullable<ClusterFacts['steps']>['transitions']>[number]
 
@@ -29,7 +21,7 @@ function isExplainedBy({ kind, state, machineId, isGlobal }: UnitHealth, transit
     return state?.report?.health?.status === 'starting'
   if (Math.abs(transition.ageMs) >= downtimeMsMax) return false
   if (kind === 'stray') return isSameMachine
-  return transientStates.includes(kind) && (kind !== 'stopped' || state?.report?.reason === undefined)
+  return statusMeanings[kind].isPartOfStep && (kind !== 'stopped' || state?.report?.reason === undefined)
 }
 
 /** Separates the units whose state is part of work in progress, and gives one entry for each of them. */

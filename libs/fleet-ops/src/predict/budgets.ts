@@ -3,7 +3,7 @@
  * the present; this asks the same `fitsBudget` about the cluster as it would be at rest.
  */
 
-import type { UnitStatusKind } from '@cluster/fleet-api'
+import { statusMeanings } from '@cluster/fleet-api'
 import { getOrCreate, groupBy } from '@cluster/prelude'
 import { fitsBudget, groupOf, instanceName } from '@cluster/rollout'
 import type { Unit } from '@cluster/scheduler'
@@ -13,15 +13,12 @@ import { classifyUnits } from '../health/unit-health.ts'
 import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'
 import type { HeldMove } from './prediction.ts'
 
-/** The statuses that do not end by themselves, and count against a budget. */
-const unavailableKinds: readonly UnitStatusKind[] = ['failed', 'restarting', 'not-ready', 'unknown', 'waiting']
-
 function indexGroups(cluster: ClusterMirror) {
   const { state, units, applications } = cluster
   const planned = new Map(state.units.map((unit) => [unit.name, unit]))
   const launched = state.units.filter(({ targetState }) => targetState === 'launched')
   const healths = classifyUnits({ ...cluster, units: [...units.values()], anomalies: undefined })
-  const unwell = healths.filter(({ kind }) => unavailableKinds.includes(kind))
+  const unwell = healths.filter(({ kind }) => statusMeanings[kind].usesBudget)
   return {
     planned,
     companionsOf: indexCompanions(planned),

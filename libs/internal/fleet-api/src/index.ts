@@ -115,6 +115,7 @@ export {
 export type { FleetSecrets } from './secret-routes.ts'
 export { renderError, renderServerSentEvent } from './server-codec.ts'
 export { type ConnectSessionOptions, connectSession, type FleetSession, isSameCluster } from './session.ts'
+export { reasonMeanings, statusMeanings } from './status-meanings.ts'
 export type { FleetTransport } from './transport.ts'
 export {
   describeUnitStatus,

@@ -2,21 +2,9 @@
  * The status of a unit on a machine. The planner, names, the API, fleetctl, metrics and the console all read it from
  * `unitStatusOf`, so they cannot disagree. A combination that no rule here knows counts as `stopped`. Pure.
  */
-import { describeUnit, mayBeSkipped, type UnitFailureKind } from '@cluster/unit-file/internal'
+import { describeUnit, mayBeSkipped } from '@cluster/unit-file/internal'
 import type { FleetUnit, FleetUnitState, UnitFailureReason } from './schema.ts'
-
-const healthyKinds = [
-  /** Active with the current unit file: a service runs, a timer waits, a socket listens, or a oneshot is at work. */
-  'running',
-  /** A oneshot has succeeded, or a service has exited successfully and its timer or socket will start it again. */
-  'finished',
-  /** A condition of a oneshot or a global unit is not met. Any other unit that systemd skips is `failed`. */
-  'skipped',
-  /** Loaded, and not meant to be started by fleet. */
-  'loaded',
-  /** Not wanted on any machine. Templates are inactive. */
-  'inactive',
-] as const
+import { reasonMeanings, statusMeanings } from './status-meanings.ts'
 
 /** All kinds of status, worst first. */
 export const unitStatusKinds = [
@@ -38,7 +26,16 @@ export const unitStatusKinds = [
   'pulling',
   /** For a machine, or for another unit. */
   'waiting',
-  ...healthyKinds,
+  /** Active with the current unit file: a service runs, a timer waits, a socket listens, or a oneshot is at work. */
+  'running',
+  /** A oneshot has succeeded, or a service has exited successfully and its timer or socket will start it again. */
+  'finished',
+  /** A condition of a oneshot or a global unit is not met. Any other unit that systemd skips is `failed`. */
+  'skipped',
+  /** Loaded, and not meant to be started by fleet. */
+  'loaded',
+  /** Not wanted on any machine. Templates are inactive. */
+  'inactive',
 ] as const
 
 /** The one-word summary of a unit's status, by which `fleetctl status` counts units. */
@@ -111,7 +108,7 @@ export const statusWithoutRun = (kind: UnitStatusKind, reason?: UnitFailureReaso
 export const isUnitReady = (state: State): boolean => unitStatusOf({ state }).isReady
 
 /** Whether a unit with this status needs no attention. */
-export const isHealthyStatus = ({ kind }: UnitStatus): boolean => healthyKinds.some((each) => each === kind)
+export const isHealthyStatus = ({ kind }: UnitStatus): boolean => statusMeanings[kind].isHealthy
 
 /** Whether the unit has finished starting and is running. */
 export const isUnitRunning = ({ activeState }: Pick<State, 'activeState'>): boolean =>
@@ -125,22 +122,6 @@ export const isExecuting = ({
 }: Pick<State, 'activeState' | 'subState' | 'report'>): boolean =>
   activeState === 'activating' && !subState.includes('auto-restart') && report?.restartLoop === undefined
 
-/** The reasons with which an agent delays a start. Such a unit is waiting, not failed. */
-const delayReasons: readonly UnitFailureKind[] = [
-  'still-elsewhere',
-  'at-most-one',
-  'comes-along',
-  'service-runs',
-  'job-runs',
-  'start-after',
-  'data-in-use',
-  'fetching',
-  'secret-withheld',
-  'paused',
-]
-/** The reasons of a unit that is inactive without a failure. */
-const cleanEndReasons: readonly UnitFailureKind[] = ['condition', 'ended', 'stopped']
-
 type Unit = UnitStatusInput['unit']
 
 /** The kind of a unit whose machine does not have the registry's text yet, unless a reason explains that. */
@@ -153,9 +134,10 @@ function kindOfPendingText({ hash, report = {} }: State, unit: Unit, run: UnitSt
 
 function kindOfRun(state: State, unit: Unit): UnitStatusKind {
   const { loadState, activeState, subState, report: { reason, restartLoop, restarts, health } = {} } = state
-  if (reason !== undefined && delayReasons.includes(reason.kind)) return 'waiting'
+  const byReason = reason && reasonMeanings[reason.kind].status
+  if (byReason === 'waiting') return 'waiting'
   if (restartLoop !== undefined) return 'restarting'
-  if (activeState === 'failed' || (reason !== undefined && !cleanEndReasons.includes(reason.kind))) return 'failed'
+  if (activeState === 'failed' || byReason === 'failed') return 'failed'
   if (loadState !== 'loaded') return loadState === 'stub' ? 'pulling' : 'failed'
   if (isUnitRunning(state)) {
     if (health === undefined || health.status === 'passing') return 'running'

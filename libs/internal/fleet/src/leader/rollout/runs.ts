@@ -1,5 +1,5 @@
 /** Converts a published unit state into the planner's `Run`. Pure. */
-import { isExecuting, type UnitFailureReason, type UnitStatus, unitStatusOf } from '@cluster/fleet-api'
+import { isExecuting, reasonMeanings, type UnitFailureReason, type UnitStatus, unitStatusOf } from '@cluster/fleet-api'
 import type { Problem, Run } from '@cluster/rollout'
 import { hasEnded } from '@cluster/unit-manager'
 import type { ClusterView } from '../../registry/cluster-view.ts'
@@ -48,27 +48,6 @@ export function jobRunSinceMs(
   return active?.sinceMs ?? (run.isExecuting || [...timers].some(isDue) ? wallMs : undefined)
 }
 
-const holdReasons: readonly (UnitFailureReason['kind'] | undefined)[] = [
-  'start-after',
-  'fetching',
-  'secret-withheld',
-  'paused',
-  'job-runs',
-]
-
-/**
- * The refusals of a load or a start that no retry changes. Only another text does, or an operator on that machine. Other
- * refusals, such as that for a missing dependency, may end when another unit arrives.
- */
-const permanentRefusals: readonly (UnitFailureReason['kind'] | undefined)[] = [
-  'unsupported',
-  'bad-setting',
-  'invalid-name',
-  'name-taken',
-  'masked',
-  'start-refused',
-]
-
 /** The run that a state describes. */
 export function runOf(state: UnitState): Run {
   const { report = {} } = state
@@ -79,8 +58,9 @@ export function runOf(state: UnitState): Run {
   // The process serves on after a failed reload, but it will never have the new files.
   const failedReload =
     isOutdated && reason?.kind === 'reload-failed' ? { hash: state.hash, problem: problemOf(reason) } : undefined
+  const meaning = reason && reasonMeanings[reason.kind]
   const refused =
-    report.refusedText !== undefined && permanentRefusals.includes(reason?.kind)
+    report.refusedText !== undefined && meaning?.isPermanent
       ? { hash: report.refusedText, problem: problemOf(reason), isRefused: true as const }
       : undefined
   return {
@@ -104,8 +84,7 @@ export function runOf(state: UnitState): Run {
     restarts,
     order,
     problem: problemOf(failure) ?? check ?? problemOf(start?.reason ?? restartLoop),
-    // Neither a restart nor another machine helps while the leader withholds a secret.
-    isHeld: holdReasons.includes(reason?.kind),
+    isHeld: meaning?.isHeld === true,
     isPaused: reason?.kind === 'paused' || undefined,
     pending: fetch
       ? { hash: fetch.hash, problem: problemOf(withImageRemedy(fetch.reason)) }
