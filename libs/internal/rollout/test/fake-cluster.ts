@@ -39,10 +39,11 @@ export const group = (name: string, version: string, ...lines: readonly string[]
   source: name,
 })
 
-const short = (unit: string): string => unit.replace('.service', '')
-const versionOf = ({ text }: UnitText): string => /program (\S+)/.exec(text)?.[1] ?? ''
+export const short = (unit: string): string => unit.replace('.service', '')
+export const versionOf = ({ text }: UnitText): string => /program (\S+)/.exec(text)?.[1] ?? ''
 
-export function createFakeCluster() {
+/** @param onWrite is called before each write of the planner */
+export function createFakeCluster(onWrite?: (write: Write) => void) {
   const machines = new Map<string, ObservedMachine['status']>([
     ['m1', 'up'],
     ['m2', 'up'],
@@ -146,7 +147,8 @@ export function createFakeCluster() {
         ),
         ...Array.from(groups, (name) => () => planGroup(round, name)),
       ]
-      if (plans.flatMap((plan) => plan().writes.map(execute)).length === 0) return
+      const make = (write: Write) => [onWrite?.(write), execute(write)]
+      if (plans.flatMap((plan) => plan().writes.map(make)).length === 0) return
     }
   }
 
