@@ -35,15 +35,15 @@ export function beginUpdate(
   return { ...(takenOver.length === 0 ? application : withLastRecord(application, { takenOver })), unitsToStart }
 }
 
-/** Begins the rollback of an update in which this group has failed, or halts the update. */
-export function failUpdate(context: ApplicationContext, group: string, failure: UpdateFailure): Application {
+/** Begins the rollback of an update that has failed, or halts the update. */
+export function failUpdate(context: ApplicationContext, failure: UpdateFailure): Application {
   const { application, contents } = context
   const { last, good } = contents
   if (application.state === 'rolling-back') {
     return { ...withLastRecord(application, { outcome: 'halted' }), state: 'halted', rollbackFailure: failure }
   }
   const hasWayBack = good !== undefined && automaticRollbackTarget(application) !== undefined
-  if (!hasWayBack || !mayRollBack(context, group) || wouldRunTwice(context)) {
+  if (!hasWayBack || !mayRollBack(context, groupOf(failure.unit)) || wouldRunTwice(context)) {
     return { ...withLastRecord(application, { outcome: 'halted', failure }), state: 'halted' }
   }
   // The failed revision may have changed the target states of these groups, or begun to remove them.

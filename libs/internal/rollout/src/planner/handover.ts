@@ -1,6 +1,6 @@
 /** Orders the groups of an update between which data or a job changes hands, so that two units never do the same work. */
 
-import { isPathWithin } from '@cluster/prelude'
+import { groupBy, isPathWithin } from '@cluster/prelude'
 import { dataOverlaps } from '@cluster/scheduler/internal'
 import { describeUnit, triggeredUnitName } from '@cluster/unit-file/internal'
 import { createPredecessorFinder } from '../renames.ts'
@@ -25,61 +25,64 @@ export function findHandovers(
   groups: readonly GroupProgress[],
   leaving: readonly string[],
 ): ReadonlyMap<string, Handover> {
+  if (groups.length === 0) return new Map()
   const { cluster } = round
-  const active = (groups.length === 0 ? [] : leaving)
+  const active = leaving
     .flatMap((group) => [...cluster.unitsOf(group)].filter((name) => cluster.owner(name) === application))
     .flatMap((name) => cluster.unit(name) ?? [])
     .filter(({ name, targetState }) => targetState !== 'inactive' || cluster.isLoaded(name))
-  const wanted = groups.flatMap(({ goal }) =>
-    [...(goal?.targetState === 'launched' ? goal.instances : [])].map(([name, text]) => {
-      const stored = cluster.unit(name)
-      return { ...text, name, running: stored?.targetState === 'launched' ? stored : undefined }
-    }),
-  )
-  const changed = wanted.filter(({ hash, running }) => running?.hash !== hash)
-  const givenUp = changed.flatMap(({ name, options, running }) => {
-    const had = (running?.settings?.sticky && running.settings.dataKeys) || []
-    const kept = had.length === 0 ? [] : describeUnit({ name, options }).data.keys
-    return had
-      .filter((data) => !kept.some((key) => isPathWithin(data, key)))
-      .map((data) => ({ data, group: groupOf(name) }))
-  })
-  const predecessorsOf = createPredecessorFinder(active)
+  const takers = groups.flatMap((group) => takersOf(round, group))
+  const givenUp = takers.flatMap((unit) => dataGivenUp(unit).map((data) => ({ data, group: groupOf(unit.name) })))
+  if (active.length + givenUp.length === 0) return new Map()
+
+  const findPredecessors = createPredecessorFinder(active)
   // Nothing tells a renamed job from a new one, and the update waits for the jobs that it removes in any case.
   const jobs = active.filter((unit) => isUserJob(unit) && isUnfinished(round, unit))
   /** A service that a socket starts is only loaded, so the socket waits in its place. */
-  const activatedBy = (socket: NamedOptions): readonly NamedOptions[] => {
-    const name = serviceOfSocket(socket) ?? ''
-    return groups.flatMap(({ goal }) => goal?.instances.get(name) ?? []).map(({ options }) => ({ name, options }))
-  }
-  const handovers = new Map<string, Handover>()
-  for (const unit of active.length + givenUp.length === 0 ? [] : changed) {
-    const group = groupOf(unit.name)
-    const taken = describeUnit(unit).data.keys.filter(
-      (key) => !unit.running?.settings?.dataKeys?.some((had) => isPathWithin(key, had)),
+  const activatedBy = (socket: NamedOptions): readonly NamedOptions[] =>
+    serviceOfSocket(socket).flatMap((name) =>
+      groups.flatMap(({ goal }) => goal?.instances.get(name) ?? []).map(({ options }) => ({ name, options })),
     )
-    const before = handovers.get(group)
-    const holders = [
-      ...predecessorsOf(unit, unit.running),
-      ...activatedBy(unit).flatMap((each) => predecessorsOf(each)),
-    ]
-    handovers.set(group, {
-      predecessors: [
-        ...(before?.predecessors ?? []),
-        // A socket would start its service again.
-        ...active.filter((each) => holders.includes(each.name) || holders.includes(serviceOfSocket(each) ?? '')),
-        ...(isUserJob(unit) ? jobs : []),
-      ],
-      givers: [
-        ...(before?.givers ?? []),
-        ...givenUp.flatMap((each) =>
-          each.group !== group && taken.some((key) => dataOverlaps(key, each.data)) ? each.group : [],
-        ),
-      ],
-    })
+  const predecessorsOf = (unit: Taker): readonly StoredUnit[] => {
+    const holders = new Set([
+      ...findPredecessors(unit, unit.running),
+      ...activatedBy(unit).flatMap((each) => findPredecessors(each)),
+    ])
+    // A socket would start its service again.
+    const holding = active.filter((each) => [each.name, ...serviceOfSocket(each)].some((name) => holders.has(name)))
+    return [...holding, ...(isUserJob(unit) ? jobs : [])]
   }
-  return handovers
+  const giversOf = (unit: Taker): readonly string[] => {
+    const taken = dataTaken(unit)
+    const overlapping = givenUp.filter(({ data }) => taken.some((key) => dataOverlaps(key, data)))
+    return overlapping.map(({ group }) => group).filter((group) => group !== groupOf(unit.name))
+  }
+  return new Map(
+    Array.from(
+      groupBy(takers, ({ name }) => groupOf(name)),
+      ([group, units]) => [group, { predecessors: units.flatMap(predecessorsOf), givers: units.flatMap(giversOf) }],
+    ),
+  )
 }
+
+/** A unit with the text that it has yet to run. `running`: the unit as it is launched now. */
+type Taker = UnitText & { readonly name: string; readonly running: StoredUnit | undefined }
+
+function takersOf({ cluster }: Round, { goal }: GroupProgress): readonly Taker[] {
+  if (goal?.targetState !== 'launched') return []
+  return Array.from(goal.instances, ([name, text]) => {
+    const stored = cluster.unit(name)
+    return { ...text, name, running: stored?.targetState === 'launched' ? stored : undefined }
+  }).filter(({ hash, running }) => running?.hash !== hash)
+}
+
+function dataGivenUp(unit: Taker): readonly string[] {
+  const { sticky, dataKeys = [] } = { ...unit.running?.settings }
+  return sticky ? dataKeys.filter((data) => !describeUnit(unit).data.keys.some((key) => isPathWithin(data, key))) : []
+}
+
+const dataTaken = (unit: Taker): readonly string[] =>
+  describeUnit(unit).data.keys.filter((key) => !unit.running?.settings?.dataKeys?.some((had) => isPathWithin(key, had)))
 
 /** The oneshots that create a volume, a network or an image do not count. */
 const isUserJob = (text: UnitText): boolean => describeUnit(text).role === 'job'
@@ -95,5 +98,5 @@ function isUnfinished({ cluster }: Round, unit: StoredUnit): boolean {
   return isDue && !cluster.companionsOf(unit.name).some(follows)
 }
 
-const serviceOfSocket = ({ name, options }: NamedOptions): string | undefined =>
-  name.endsWith('.socket') ? triggeredUnitName(name, options) : undefined
+const serviceOfSocket = ({ name, options }: NamedOptions): readonly string[] =>
+  name.endsWith('.socket') ? [triggeredUnitName(name, options)].filter((service) => service !== undefined) : []

@@ -50,18 +50,18 @@ function planStages(round: Round, name: string, application: Application, revisi
   if (claims.length > 0) return only(claims)
 
   const verdict = judge(round, context, groups)
-  if (verdict.after !== undefined) return only(changeRecord(context, verdict.after))
+  if (verdict.writes.length > 0) return only(verdict.writes)
 
   const order = orderUpdate(round, context, groups, leaving)
   const preparation = prepare(round, context, order)
   if (preparation.writes.length > 0) return only(preparation.writes)
 
   const steps = step(round, context, order, preparation.jobWaits)
-  const decision = merge(round, [steps, { writes: [], wakeAtMs: verdict.wakeAtMs ?? Number.POSITIVE_INFINITY }])
+  const decision = merge(round, [steps, verdict])
   if (decision.writes.length > 0) return decision
 
-  const after = finish(round, context, order, steps.started)
-  return after === undefined ? decision : only(changeRecord(context, after))
+  const ending = finish(round, context, order, steps.started)
+  return ending.length > 0 ? only(ending) : decision
 }
 
 const changeRecord = (
@@ -93,11 +93,10 @@ function observe(round: Round, context: ApplicationContext, owned: readonly stri
   const specs = groupSpecs(round, context).toSorted(
     (one, other) => rankOf(one) - rankOf(other) || priorityOf(other) - priorityOf(one),
   )
-  const foreign = new Map(
-    specs.flatMap((group) => foreignUnit(round, context.name, group).map((failure) => [group.name, failure])),
-  )
+  const foreign = specs.flatMap((group) => foreignUnit(round, context.name, group))
+  const isOwn = ({ name }: GroupSpecs): boolean => foreign.every(({ unit }) => groupOf(unit) !== name)
   return {
-    groups: specs.filter(({ name }) => !foreign.has(name)).map((group) => observeGroup(round, context, group)),
+    groups: specs.filter(isOwn).map((group) => observeGroup(round, context, group)),
     foreign,
     leaving: owned.filter((group) => !specs.some(({ name }) => name === group)),
   }
@@ -108,28 +107,23 @@ function claim(
   round: Round,
   context: ApplicationContext,
   groups: readonly GroupProgress[],
-  foreign: ReadonlyMap<string, UpdateFailure>,
+  [taken]: readonly UpdateFailure[],
 ): readonly Write[] {
-  const [taken] = foreign
-  if (taken !== undefined && context.isRolling) return changeRecord(context, failUpdate(context, ...taken))
+  if (taken !== undefined && context.isRolling) return changeRecord(context, failUpdate(context, taken))
   if (context.application.unitsToStart === undefined) return changeRecord(context, beginUpdate(round, context, groups))
   return groups.flatMap((group) => claimUnits(round, context.name, group))
 }
 
-/** Stage 3: fails the update, counts its crashes, or decides on its probation. `after`: the next record, if there is news. */
-function judge(
-  round: Round,
-  context: ApplicationContext,
-  groups: readonly GroupProgress[],
-): { readonly after?: Application | undefined; readonly wakeAtMs?: number } {
+/** Stage 3: fails the update, counts its crashes, or decides on its probation. */
+function judge(round: Round, context: ApplicationContext, groups: readonly GroupProgress[]): Decision {
   const { application } = context
-  const broken = groups.find(({ failure }) => failure !== undefined)
-  if (broken?.failure !== undefined) return { after: failUpdate(context, broken.name, broken.failure) }
   const seen = groups.flatMap(({ crashes }) => crashes)
   const counted = addCrashes(application, seen)
-  if (counted === undefined) return planProbation(round, application, groups)
-  const { failure } = counted
-  return { after: failure === undefined ? counted.application : failUpdate(context, groupOf(failure.unit), failure) }
+  const failure = [...groups, counted].find((each) => each?.failure !== undefined)?.failure
+  if (failure !== undefined) return only(changeRecord(context, failUpdate(context, failure)))
+  if (counted !== undefined) return only(changeRecord(context, counted.application))
+  const { after, wakeAtMs } = planProbation(round, application, groups)
+  return { writes: after === undefined ? [] : changeRecord(context, after), wakeAtMs }
 }
 
 /**
@@ -181,23 +175,24 @@ function step(
   return { ...decision, started: new Set(updates.flatMap(({ started }) => started)) }
 }
 
-/** Stage 6: the next record, if there is one. The state changes only when the store shows everything that it claims. */
+/** Stage 6: ends or pauses the update. The state changes only when the store shows everything that it claims. */
 function finish(
   round: Round,
   context: ApplicationContext,
   { groups, leaving, isRemovalDue, crashWait }: UpdateOrder,
   started: ReadonlySet<string>,
-): Application | undefined {
+): readonly Write[] {
   const { application } = context
-  if (started.size > 0)
-    return { ...application, unitsToStart: application.unitsToStart?.filter((unit) => !started.has(unit)) }
+  const unitsToStart = application.unitsToStart?.filter((unit) => !started.has(unit))
+  if (started.size > 0) return changeRecord(context, { ...application, unitsToStart })
   const isRemovalOver = isRemovalDue && leaving.length === 0
   const isSettled = groups.every(({ waitsFor }) => waitsFor === undefined)
-  if (context.isUpdating && isRemovalOver && isSettled) return finishUpdate(round, context, groups)
+  if (context.isUpdating && isRemovalOver && isSettled)
+    return changeRecord(context, finishUpdate(round, context, groups))
   const underWay = groups.filter(({ isUpdated, blockedBy }) => !isUpdated && blockedBy === undefined)
   const awaitsPromotion = underWay.length > 0 && underWay.every(({ isAtCanary }) => isAtCanary)
   const mayPause = application.state === 'rolling' && crashWait === undefined
-  return awaitsPromotion && mayPause ? { ...application, state: 'paused' } : undefined
+  return awaitsPromotion && mayPause ? changeRecord(context, { ...application, state: 'paused' }) : []
 }
 
 const namesOf = (group: GroupSpecs): ReadonlySet<string> => new Set([group.name, ...instanceNamesOf(group)])

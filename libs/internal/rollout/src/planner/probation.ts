@@ -32,12 +32,13 @@ export function beginProbation(
   const watched = changed.filter((group) => untried.includes(group) || (group.goal && !isJob(group.goal.text)))
   const fallback = contents.good === undefined ? undefined : good
   const probation = { groups: watched.map(({ name }) => name), fallback }
-  const isDoubtful = untried.length > 0 || (crashes !== undefined && fallback !== undefined)
+  const hasCrashed = crashes !== undefined && fallback !== undefined
+  const isDoubtful = untried.length > 0 || hasCrashed
   const mayFallBack = fallback !== undefined && watched.length > 0
   if (!isDoubtful && !mayFallBack) return { revisions, good: newest?.number }
-  const needsManualRollback =
-    contents.good !== undefined &&
-    (removesData(contents.good, contents.last) || (!isDoubtful && retiresSecret(contents.good, contents.last)))
+  const isUnsafeToReturnTo = (before: ParsedRevision): boolean =>
+    removesData(before, contents.last) || (!isDoubtful && retiresSecret(before, contents.last))
+  const needsManualRollback = contents.good !== undefined && isUnsafeToReturnTo(contents.good)
   return {
     revisions: revisions.map((record) =>
       record.number === good && needsManualRollback ? { ...record, needsManualRollback } : record,
@@ -61,8 +62,8 @@ export function planProbation(
   const instances = groups.flatMap(runningGoal)
   const provenAtMs = instances.reduce((latest, instance) => Math.max(latest, provenAtMsOf(instance)), 0)
   const wakeAtMs = earliestAfter(round.nowMs, [provenAtMs])
-  if (round.nowMs >= provenAtMs && !groups.some((group) => isUntried(round, group)))
-    return { after: { ...withLastRecord(rest, { failure: undefined }), good: newest?.number }, wakeAtMs }
+  const isProven = round.nowMs >= provenAtMs && !groups.some((group) => isUntried(round, group))
+  if (isProven) return { after: { ...withLastRecord(rest, { failure: undefined }), good: newest?.number }, wakeAtMs }
   if (newest?.failure !== undefined || probation.fallback === undefined) return { wakeAtMs }
   const servers = instances.filter(({ unit, availability }) => !isJob(unit) && availability !== 'unplaced')
   const counted = addCrashes(

@@ -30,22 +30,8 @@ export function planRecovery(
   eligible: readonly Instance[],
   stored: readonly Recovery[] = [],
 ) {
-  const { nowMs, wallMs } = round
-  const times: number[] = []
-  const byKey = new Map(stored.length === 0 ? [] : instances.map((instance) => [instance.key, instance]))
-  const records = new Map<string, Recovery>()
-  for (const record of stored.slice(-recordsMax)) {
-    const instance = byKey.get(record.instance)
-    if (instance?.hash !== record.hash) continue
-    const failedOn = record.failedOn.filter(({ atMs }) => atMs + avoidMs > wallMs)
-    // The pauses begin again when the instance has been ready for as long as the longest of them.
-    const stableAtMs = endOf(instance.timer?.readySinceMs, pauses.maxMs)
-    times.push(stableAtMs, ...failedOn.map(({ atMs }) => nowMs + atMs + avoidMs - wallMs))
-    if (nowMs < stableAtMs) records.set(record.instance, { ...record, failedOn })
-    else if (failedOn.length > 0)
-      records.set(record.instance, { ...record, attempts: 0, restartedOn: undefined, failedOn })
-  }
-
+  const { nowMs } = round
+  const { records, times } = ageRecords(round, instances, stored)
   const attemptsOf = ({ key }: Instance): number => records.get(key)?.attempts ?? 0
   const due = eligible.filter((instance) => {
     const { failing, settings, run, timer, unit } = instance
@@ -65,6 +51,25 @@ export function planRecovery(
     : due.toSorted((one, other) => attemptsOf(one) - attemptsOf(other)).slice(0, isBusy ? 0 : 1)
   const candidates = chosen.map((instance) => recover(round, instance, records.get(instance.key)))
   return { candidates, records, wakeAtMs: earliestAfter(nowMs, times) }
+}
+
+/** The records that still matter, by instance, and the monotonic times at which they change. */
+function ageRecords({ nowMs, wallMs }: Round, instances: readonly Instance[], stored: readonly Recovery[]) {
+  const times: number[] = []
+  const records = new Map<string, Recovery>()
+  const byKey = new Map(stored.length === 0 ? [] : instances.map((instance) => [instance.key, instance]))
+  for (const record of stored.slice(-recordsMax)) {
+    const instance = byKey.get(record.instance)
+    if (instance?.hash !== record.hash) continue
+    const failedOn = record.failedOn.filter(({ atMs }) => atMs + avoidMs > wallMs)
+    // The pauses begin again when the instance has been ready for as long as the longest of them.
+    const stableAtMs = endOf(instance.timer?.readySinceMs, pauses.maxMs)
+    times.push(stableAtMs, ...failedOn.map(({ atMs }) => nowMs + atMs + avoidMs - wallMs))
+    if (nowMs < stableAtMs) records.set(record.instance, { ...record, failedOn })
+    else if (failedOn.length > 0)
+      records.set(record.instance, { ...record, attempts: 0, restartedOn: undefined, failedOn })
+  }
+  return { records, times }
 }
 
 function recover(round: Round, instance: Instance, before: Recovery | undefined): RecoveryCandidate {

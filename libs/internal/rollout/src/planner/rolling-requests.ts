@@ -19,6 +19,8 @@ import { isServer } from './unit-text.ts'
 /** A unit's request, with the instances that it covers. */
 type Rolling = { readonly unit: string; readonly request: StepRequest; readonly instances: readonly Instance[] }
 
+type Members = Readonly<Record<'instances' | 'surplus', readonly Instance[]>>
+
 type RollingPlan = {
   readonly candidates: readonly Candidate[]
   /** They must be stored before the steps, or the next leader would not know how a step has ended. */
@@ -47,7 +49,7 @@ export function isStepHalted({ cluster }: Round, { unit, step }: Instance): bool
 export function planRollingRequests(
   round: Round,
   group: string,
-  { instances, surplus }: Readonly<Record<'instances' | 'surplus', readonly Instance[]>>,
+  { instances, surplus }: Members,
   going: ReadonlyMap<Instance, Step>,
 ): RollingPlan {
   const all = [...instances, ...surplus]
@@ -58,26 +60,40 @@ export function planRollingRequests(
   if (failure !== undefined) return { candidates: [], writes: halt(active, failure) }
 
   const writes = requests.flatMap((each) => advanceRequest(round, each, all, going))
+  return { writes, ...findNextStep(round, active, { instances, surplus }, going) }
+}
+
+/** The one step that comes next, or the instance that must pass before it. */
+function findNextStep(
+  round: Round,
+  active: readonly Rolling[],
+  { instances, surplus }: Members,
+  going: ReadonlyMap<Instance, Step>,
+): Omit<RollingPlan, 'writes'> {
   const covered = new Map(active.flatMap(({ request, instances }) => instances.map((each) => [each, request] as const)))
-  const busy = [...going.keys()].filter((each) => covered.has(each) && each.availability !== 'lost')
+  const busy = [...going.keys()].filter((each) => covered.has(each) && each.phase !== 'lost')
   // An instance that is in a step may get a newer text at once.
   const inTurn = busy.length > 0 ? busy : [...instances.toSorted(compareByTurn), ...surplus]
-  // A forced request does not queue behind one that waits for the budget.
-  const forced = inTurn.filter((each) => covered.get(each)?.isForced)
-  for (const instance of [...forced, ...inTurn]) {
+  const open = inTurn.flatMap((instance) => {
     const request = covered.get(instance)
-    if (request === undefined || hasBegun(request, instance)) continue
-    const { kind, hash, order, isForced } = request
-    if (kind === 'restart' && order === undefined) break
-    const suspect = isForced || isDown(instance) ? undefined : all.find((each) => isSuspect(round, request, each))
-    if (suspect !== undefined) return { candidates: [], writes, waitsFor: waitForInstance(round, suspect) }
-    const step: Step =
-      kind === 'restart'
-        ? restartStep(round, instance, { kind }, order)
-        : { kind, unit: instance.unit.name, machine: instance.machine, hash, cause: { kind: 'replace' } }
-    return { candidates: [{ instance, step, isForced }], writes }
-  }
-  return { candidates: [], writes }
+    return request === undefined || hasBegun(request, instance) ? [] : { instance, request }
+  })
+  // A forced request does not queue behind one that waits for the budget.
+  const next = open.find(({ request }) => request.isForced) ?? open[0]
+  if (next === undefined) return { candidates: [] }
+
+  const { instance, request } = next
+  const { kind, hash, order, isForced } = request
+  const awaitsOrder = kind === 'restart' && order === undefined
+  if (awaitsOrder) return { candidates: [] }
+  const mayGoAhead = isForced || isDown(instance)
+  const suspect = mayGoAhead ? undefined : [...instances, ...surplus].find((each) => isSuspect(round, request, each))
+  if (suspect !== undefined) return { candidates: [], waitsFor: waitForInstance(round, suspect) }
+  const step: Step =
+    kind === 'restart'
+      ? restartStep(round, instance, { kind }, order)
+      : { kind, unit: instance.unit.name, machine: instance.machine, hash, cause: { kind: 'replace' } }
+  return { candidates: [{ instance, step, isForced }] }
 }
 
 function observeRequests(round: Round, group: string, all: readonly Instance[]): readonly Rolling[] {
@@ -167,7 +183,8 @@ function failureOf(round: Round, instance: Instance): Instance['failure'] {
   if (!isCurrent || step === undefined) return undefined
   if (run?.status === 'skipped' && !unit.requirements.global) return withProblem({ kind: 'failed' }, run.problem)
   const text = step.hash === undefined ? undefined : round.cluster.text(step.hash)
-  return run?.status === 'succeeded' && text !== undefined && isServer(text) ? { reason: { kind: 'quit' } } : undefined
+  const isMeantToServe = text !== undefined && isServer(text)
+  return isMeantToServe && run?.status === 'succeeded' ? { reason: { kind: 'quit' } } : undefined
 }
 
 /** The writes that give a new restart its order, or that end a request. */
@@ -186,8 +203,8 @@ function advanceRequest(
   // The ID of the order tells every leader which instances have been restarted for this request.
   if (request.kind === 'restart' && request.order === undefined && instances.length > 0)
     return [change({ ...request, order: round.cluster.nextOrder(unit) })]
-  const isThrough = (each: Instance): boolean =>
-    hasBegun(request, each) && (!isStepOf(request, going.get(each)) || each.availability === 'lost')
+  const isInStep = (each: Instance): boolean => isStepOf(request, going.get(each)) && each.phase !== 'lost'
+  const isThrough = (each: Instance): boolean => hasBegun(request, each) && !isInStep(each)
   return instances.every(isThrough) ? [...finishUpdate(round, unit), change(undefined)] : []
 }
 
