@@ -7,9 +7,6 @@ const rarelyNeeded = [
   'applications/application-status',
   'applications/destroy-application',
   'applications/text-diff',
-  'connect',
-  'connect-with-failover',
-  'files/machine-crl',
   'files/quadlet-files',
   'machines/forward',
   'machines/host-units',
@@ -17,7 +14,7 @@ const rarelyNeeded = [
   'machines/store-client',
   'machines/local-host',
   'machines/tunnel',
-  'open-context',
+  'probe-context',
   'prompt',
   'setup/name-server',
   'setup/run-setup',
@@ -25,13 +22,21 @@ const rarelyNeeded = [
   'watched-list',
 ].map((name) => `src/${name}.ts`)
 
+const ofFleetOps = [
+  'compose-name',
+  'connect',
+  'connect-with-failover',
+  'context-client',
+  'glob-files',
+  'machine-crl',
+  'source-tree',
+].map((name) => `../../libs/fleet-ops/src/node/${name}.ts`)
+
 export default defineConfig(
   commandFiles({ fleetctl: 'src/main.ts' }, [
     ...commands,
     ...rarelyNeeded,
-    '../../libs/fleet-ops/src/node/compose-name.ts',
-    '../../libs/fleet-ops/src/node/glob-files.ts',
-    '../../libs/fleet-ops/src/node/source-tree.ts',
+    ...ofFleetOps,
     lazyFiles.watch,
     lazyFiles.tls,
     lazyFiles.age,

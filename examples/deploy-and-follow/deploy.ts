@@ -1,23 +1,23 @@
-import type { FleetClient } from '@cluster/fleet-api'
 import { type FleetOps, FleetOpsError } from '@cluster/fleet-ops'
 
-/** Prints each state of a unit, until it is deleted. The watch resumes by itself after a lost connection. */
-export async function follow(client: FleetClient, unit: string) {
-  for await (const event of client.watch()) {
-    if (event.kind === 'unit-gone' && event.name === unit) return
-    if (event.kind === 'state' && event.state.name === unit) console.log(`event: ${unit} is ${event.state.activeState}`)
-  }
+/** Prints each event of an application and its units, until the signal fires. It waits through an outage. */
+export async function follow(ops: FleetOps, application: string, signal: AbortSignal) {
+  for await (const { subject, text } of ops.followEvents(`${application}/`, { signal }))
+    console.log(`event: ${subject}: ${text}`)
 }
 
-/** Resolves to true when this version runs. A run of the previous version does not count. */
-export async function deploy(fleet: FleetOps, unit: string, command: string) {
+/** Resolves to true when this version runs, and to false when the cluster has gone back to the previous one. */
+export async function deploy(ops: FleetOps, application: string, command: string) {
   try {
-    await fleet.start(unit, `[Service]\nExecStart=${command}\n`)
-    console.log(`deployed ${command}`)
+    const { revision } = await ops.apply(application, {
+      [`${application}.service`]: `[Service]\nExecStart=${command}\n`,
+    })
+    console.log(`deployed ${command} as revision ${revision}`)
     return true
   } catch (error) {
-    if (!(error instanceof FleetOpsError)) throw error
-    console.log(`${command} failed: ${error.reason?.text ?? error.message}`)
+    if (!(error instanceof FleetOpsError) || error.code !== 'fleet-ops/rolled-back') throw error
+    console.log(`revision ${error.revision} failed: ${error.reason?.text}`)
+    for (const line of error.log) console.log(`  ${line}`)
     return false
   }
 }

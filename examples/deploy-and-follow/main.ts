@@ -1,23 +1,25 @@
 import assert from 'node:assert/strict'
-import { connectFleet, type FleetClient } from '@cluster/fleet-api'
-import { createFleetOps, type FleetOps } from '@cluster/fleet-ops'
-import { createTestCluster } from '@cluster/testing'
+import { connectFleetOps, type FleetOps } from '@cluster/fleet-ops'
+import { simulateCluster } from '@cluster/testing'
 import { deploy, follow } from './deploy.js'
 
-// A real cluster if FLEET_ENDPOINT names one, or else three fake machines in virtual time.
-const { FLEET_ENDPOINT: endpoint } = process.env
-if (endpoint) {
-  await using client = connectFleet({ endpoint })
-  await main(client, createFleetOps(client))
+if (process.argv.includes('--real')) {
+  await using ops = await connectFleetOps()
+  await main(ops)
 } else {
-  await using cluster = await createTestCluster({ machines: 3 })
-  await cluster.wait(main(cluster.client, createFleetOps(cluster.client, { clock: cluster.clock })))
+  await using cluster = await simulateCluster({ machines: 3 })
+  await main(cluster.ops)
 }
 
-async function main(client: FleetClient, fleet: FleetOps) {
-  const following = follow(client, 'example.service')
-  assert.equal(await deploy(fleet, 'example.service', '/bin/sleep 100'), true)
-  assert.equal(await deploy(fleet, 'example.service', '/nonexistent/web'), false)
-  await client.deleteUnit('example.service')
-  await following
+async function main(ops: FleetOps) {
+  const done = new AbortController()
+  const following = follow(ops, 'example', done.signal)
+  try {
+    assert.equal(await deploy(ops, 'example', '/bin/sleep infinity'), true)
+    assert.equal(await deploy(ops, 'example', '/nonexistent/web'), false)
+    await ops.destroy('example/')
+  } finally {
+    done.abort()
+    await following
+  }
 }

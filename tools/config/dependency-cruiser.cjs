@@ -154,7 +154,7 @@ module.exports = {
           '^libs/internal/trust/src/(trust-directory|trust-lock|trust-repair|history-files|joined-address)\\.ts$',
           // What observes and changes the machine, and two users of pure parts of daemon. The plans are under the rule.
           '^libs/internal/machine-setup/src/(system/|(fleet-conf|refusal)\\.ts$)',
-          // `@cluster/fleet-ops/node`: the file reader on disk.
+          // The files on disk, and the connection that fleetctl and a Node program open.
           '^libs/fleet-ops/src/node/',
           // The data directory, for decideMemberOrProxy and openProxy.
           '^libs/kv-server/src/discovery/cluster-files\\.ts$',

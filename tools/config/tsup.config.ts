@@ -79,10 +79,17 @@ const bundleOnlyOurs: NonNullable<Options['esbuildPlugins']>[number] = {
  */
 const splitPoints = manifest.name === '@cluster/scheduler' ? ['src/plan-cluster.ts', 'src/unit-from.ts'] : []
 
+/**
+ * Libraries with one file for each entry. esbuild shares chunks by what is imported and not by what is used, so the SDK's
+ * entry for browsers would load Node's modules, and the simulated cluster the code of logins.
+ */
+const unsplit = ['@cluster/fleet-ops', '@cluster/testing']
+
 export default defineConfig({
   entry: { ...entries, ...Object.fromEntries(splitPoints.map((file, at) => [`split-${at}`, file])) },
   format: 'esm',
   target: 'node20',
+  splitting: !unsplit.includes(manifest.name),
   sourcemap: true,
   clean: true,
   noExternal: [/./],

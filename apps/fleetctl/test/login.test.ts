@@ -2,9 +2,10 @@
 
 import { chmodSync, existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { connectFleetOps } from '@cluster/fleet-ops'
+import { readContexts, updateContexts } from '@cluster/fleet-ops/internal/node'
 import { createAuthority } from '@cluster/pki'
 import { describe, expect, it } from 'vitest'
-import { readContexts, updateContexts } from '../src/files/contexts-file.ts'
 import { createLaptop, openRemoteCluster, type Port } from './remote-cluster.ts'
 import { expectNoChangeUnconfirmed } from './unconfirmed.ts'
 
@@ -51,6 +52,20 @@ describe('login', () => {
     expect(line).not.toContain(saved()?.token)
     chmodSync(path, 0o644)
     expect((await run('engine')).stderr).toContain(`chmod 600 ${path}`)
+  })
+
+  it('is also the default of a program, whose roles it limits', async () => {
+    const { path, saved } = await openLoggedIn('viewer')
+    const env = { XDG_CONFIG_HOME: dirname(dirname(path)) }
+    await using ops = await connectFleetOps({ env })
+    expect(await ops.listApplications()).toEqual([])
+    await expect(ops.createSecretKey()).rejects.toMatchObject({ code: 'fleet-ops/unauthorized' })
+
+    const { members = [], token, authorities = '' } = saved() ?? {}
+    const caFile = join(dirname(path), 'ca.crt')
+    writeFileSync(caFile, authorities)
+    await using byToken = await connectFleetOps({ env: {}, endpoint: members.map(({ url }) => url), token, caFile })
+    expect(await byToken.listApplications()).toEqual([])
   })
 
   it('makes a new user a viewer, and the role holds without "auth on"', async () => {

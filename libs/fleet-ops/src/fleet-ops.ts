@@ -1,362 +1,314 @@
-/** The operations as promises: each resolves when the cluster has confirmed the change, or rejects with the reason. */
+/** The public interface: operations that resolve when the cluster has done the work, or reject with the reason. */
 
-import type { ApplicationStatus, FleetBackup, FleetClient, FleetUnitState } from '@cluster/fleet-api'
-import type { Clock } from '@cluster/prelude'
-import { assert, systemClock } from '@cluster/prelude'
-import type { SourceTree } from '@cluster/rollout'
-import { hashOptions, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
+import type {
+  ApplicationHistoryEntry,
+  ApplicationStatus,
+  FleetBackup,
+  FleetSecrets,
+  FleetUnitState,
+  MergedLogLine,
+  RecordedEvent,
+} from '@cluster/fleet-api'
+import type { SourceProblem } from '@cluster/rollout'
 import type { ApplicationFiles } from './applications/apply.ts'
-import type { CommitOptions } from './applications/commit-revision.ts'
 import type { PreviewedPlan } from './applications/preview.ts'
-import { isGlobalUnit } from './cluster/cluster-snapshot.ts'
-import { type DrainEvent, type DrainOptions, drain } from './cluster/drain.ts'
-import { followRebalance, proposeRebalance, type RebalanceEvent } from './cluster/rebalance.ts'
-import type { OpsContext } from './context.ts'
+import type { SecretValues } from './applications/secret-values.ts'
+import type { UploadProgress } from './applications/upload-large-files.ts'
+import type { DrainEvent } from './cluster/drain.ts'
+import type { InventoryMachine } from './cluster/inventory.ts'
+import type { RebalanceEvent } from './cluster/rebalance.ts'
 import type { BackupEvent } from './data/backups.ts'
-import { type DataEntry, listData } from './data/list-data.ts'
-import { requireArrived, requireSaved } from './data/outcome-errors.ts'
-import { requireBackup, runBackup, runFirstBackups } from './data/run-backup.ts'
-import { followTransfer, hasLostItsHome, type TransferEvent, timeLeftMs } from './data/transfer.ts'
+import type { DataEntry } from './data/list-data.ts'
+import type { TransferEvent } from './data/transfer.ts'
 import type { DrainResult } from './effects/drain.ts'
 import type { RebalanceMoveOutcome } from './effects/rebalance.ts'
 import type { ApplicationEvent } from './effects/rollout.ts'
-import {
-  FleetOpsError,
-  failureEventToError,
-  notFoundError,
-  submissionToOpsError,
-  throwRefused,
-  timeoutError,
-} from './errors.ts'
-import type { OperationEvents, RestartEvent, StopEvent, SubmitEvent } from './events.ts'
-import { explainUnit, type UnitExplanation } from './explain/explain-unit.ts'
-import { createMemoryFileReader } from './files/read-unit-files.ts'
-import { isGlobPattern } from './files/unit-argument.ts'
-import { storedUnitSource } from './files/unit-source.ts'
+import type { RestartEvent, StopEvent, SubmitEvent } from './events.ts'
+import type { UnitExplanation } from './explain/explain-unit.ts'
 import type { ClusterStatus } from './health/assess.ts'
-import { readClusterStatus } from './health/status.ts'
-import { readMirror } from './mirror/cluster-mirror.ts'
-import { predict } from './predict/predict.ts'
+import type { ClusterProblem } from './health/problem.ts'
+import type { UnitHealth } from './health/unit-health.ts'
 import type { Prediction } from './predict/prediction.ts'
-import { resolveQuestionNames } from './predict/question-names.ts'
-import { planWhatIf, type WhatIfQuestion, whatIfErrorLines } from './predict/what-if.ts'
-import { selectUnitsToRun } from './units/load-only.ts'
-import { findUnitStates } from './units/lookup.ts'
-import { requireNames, requireOneUnit, unknownNameError } from './units/require-name.ts'
-import { parseName, resolveName, toUnitSelection } from './units/resolve-names.ts'
-import { restartUnits } from './units/restart.ts'
-import { activateUnits } from './units/start.ts'
-import { stopUnits } from './units/stop.ts'
-import { submitUnits } from './units/submit.ts'
-import { runOperation } from './wait/poll.ts'
-import { pollUnits } from './wait/poll-units.ts'
-import { isStopped, type UnitWithStates } from './wait/unit-status.ts'
-import { waitForStart } from './wait/wait-for-start.ts'
+import type { WhatIfQuestion } from './predict/what-if.ts'
+import type { UnitWithStates } from './wait/unit-status.ts'
 
-/** Any event of an operation on units or machines. */
+/** The progress of an operation on units or machines. */
 export type FleetOpsEvent = SubmitEvent | RestartEvent | StopEvent | DrainEvent
 
-/** The options that the methods of `FleetOps` take. */
-export type CallOptions<Event = FleetOpsEvent> = {
-  /** Cancels the call. Changes that were already sent stay in effect. */
+/** The options of a method that does not wait. */
+export type ReadOptions = {
+  /** Cancels the call with `fleet-ops/aborted`. Changes that were already sent stay in effect. */
   readonly signal?: AbortSignal | undefined
-  /** Limit of each wait. Default: 5 minutes, and none while data is copied; `Infinity` for none. */
+}
+
+/** The options of a method that waits for the cluster. */
+export type CallOptions<Event = FleetOpsEvent> = ReadOptions & {
+  /** Limit of each wait, in milliseconds. Default: 5 minutes, and none while data is copied; `Infinity` for none. */
   readonly timeoutMs?: number | undefined
-  /** Receives progress and warnings. */
+  /** Receives the progress. */
   readonly onEvent?: ((event: Event) => void) | undefined
 }
 
-/** The options of `restore` and `moveWithData`. */
-export type TransferOptions = CallOptions<TransferEvent> & {
-  /** The full ID of a machine. Default: for a restore the home, if it is up; otherwise the best other machine. */
-  readonly to?: string | undefined
-  /** Wait neither for running jobs nor for instances that are unavailable already. */
+type Forcible = {
+  /** Go on although an instance fits on no machine, or instances are unavailable already. It ends running jobs. */
   readonly isForced?: boolean | undefined
 }
+
+type BackupPasswordOption = {
+  /** Confirms that the caller has a copy of the secret `restic.env`, without which the backups cannot be read. */
+  readonly hasBackupPassword?: boolean | undefined
+}
+
+/** The options of `diff`. All flags default to false. */
+export type DiffOptions = ReadOptions &
+  Forcible & {
+    /** With the path of a directory: further directories, whose files and drop-ins are laid over it in this order. */
+    readonly overlays?: readonly string[] | undefined
+    /** New values of up to 64 secrets, by name. They take effect with the revision, or not at all. */
+    readonly secrets?: SecretValues | undefined
+    /** Remove the units that the files no longer have. Without it, such an `apply` is refused. */
+    readonly mayPrune?: boolean | undefined
+    /** Pull each image tag, and update the units whose tag has moved. */
+    readonly isPull?: boolean | undefined
+    /** Restart all instances, also those that have not changed. */
+    readonly isRestart?: boolean | undefined
+    /** Start the new units that have `Backup=` with the data of their newest snapshots. */
+    readonly isRestore?: boolean | undefined
+    /** Accept files that have failed before. */
+    readonly isRetry?: boolean | undefined
+  }
+
+/** The options of `apply`. */
+export type ApplyOptions = DiffOptions &
+  CallOptions<ApplicationEvent> & {
+    /** Called after each part of a file above 1 MiB. */
+    readonly onUpload?: ((progress: UploadProgress) => void) | undefined
+  }
+
+/** The options of `scale`. */
+export type ScaleOptions = CallOptions<ApplicationEvent> & Forcible
+
+/** The options of `rollback`. */
+export type RollbackOptions = ScaleOptions & {
+  /** The number of the revision to return to. Default: the previous successful one. */
+  readonly to?: number | undefined
+  /** The units and templates with data that go back too. The others with data keep their version. */
+  readonly downgrade?: readonly string[] | undefined
+}
+
+/** The options of `destroy`. */
+export type DestroyOptions = CallOptions<ApplicationEvent> &
+  BackupPasswordOption & {
+    /** Destroy an application although a restore has left its data incomplete. */
+    readonly isForced?: boolean | undefined
+  }
+
+/** The options of `setSecrets`. */
+export type SecretOptions = ScaleOptions & {
+  /** Only machines with these labels, each as `KEY=VALUE`, get the values. Default: as for the earlier values. */
+  readonly only?: readonly string[] | undefined
+}
+
+/** The options of `drain`. */
+export type DrainOptions = CallOptions &
+  Forcible & {
+    /** Sticky units with `Backup=` leave too, with their data. */
+    readonly movesData?: boolean | undefined
+  }
+
+/** The options of `restore` and `moveWithData`. */
+export type TransferOptions = CallOptions<TransferEvent> &
+  Forcible & {
+    /** The machine. Default: for a restore the unit's home, if it is up; otherwise the best other machine. */
+    readonly to?: string | undefined
+  }
+
+/** The options of `events` and `followEvents`. */
+export type EventOptions = ReadOptions & {
+  /** Only what concerns this machine. */
+  readonly machine?: string | undefined
+  /** Leave out what is older than this time, in milliseconds since the Unix epoch. */
+  readonly sinceMs?: number | undefined
+}
+
+/** A part of a log that cannot be read, and why. */
+export type LogGap = { readonly machineId: string | undefined; readonly message: string }
+
+/** The options of `followLogs`. */
+export type FollowLogOptions = EventOptions & {
+  /** Only this many of the last lines; `Infinity` for all. Default: 1000 for `logs`, and 10 for `followLogs`. */
+  readonly lines?: number | undefined
+  /** Only lines with this text. Case matters only if it has a capital letter. */
+  readonly grep?: string | undefined
+  /** Only lines of this syslog priority or a worse one: 3 is `err`, 4 `warning`, 6 `info`. */
+  readonly priority?: number | undefined
+  /** Called for each machine whose lines are missing. Without it, `logs` rejects with `fleet-ops/incomplete-log`. */
+  readonly onGap?: ((gap: LogGap) => void) | undefined
+}
+
+/** The options of `logs`. */
+export type LogOptions = FollowLogOptions & {
+  /** Leave out lines that are newer than this time, in milliseconds since the Unix epoch. */
+  readonly untilMs?: number | undefined
+  /** For an application: the output of the run that has failed this revision, by default all of it. */
+  readonly revision?: number | undefined
+}
+
+/** An application: its `name`, the `state` of its last update, and its `groups`, one for each unit or template. */
+export type Application = ApplicationStatus & {
+  /** The number of the revision that the instances are meant to run. After an automatic rollback, the earlier one. */
+  readonly revision: number
+  /** The number of instances that are ready. */
+  readonly ready: number
+  /** The number of all instances, without the spares of an update. */
+  readonly size: number
+}
+
+/** An application with the verdict of `fleetctl status NAME/`. */
+export type ApplicationWithHealth = Application & {
+  /** False if the last update has failed or is stuck, an instance is not ready or keeps restarting, or there is a problem. */
+  readonly isHealthy: boolean
+  /** Those of its backups, jobs and large files. */
+  readonly problems: readonly ClusterProblem[]
+}
+
+/** What `apply` would do: `groups` has the `change` of each instance, and `refusals` the reasons against it. */
+export type Plan = PreviewedPlan & {
+  /** Whether `apply` would change anything. */
+  readonly hasDifferences: boolean
+  /** The linter's warnings about the files. */
+  readonly warnings: readonly SourceProblem[]
+}
+
+/** A secret without its value: its `application`, `name` and `version`, and the `units` that use it. */
+export type Secret = FleetSecrets['secrets'][number]
+
+/** A backup in the repository: its `id`, and its time `atMs` in milliseconds since the Unix epoch. */
+export type BackupSnapshot = NonNullable<FleetBackup['latest']>
+
+/** A change whose effect `whatIf` predicts: machines are drained, lost or added, units are removed, or several of these. */
+export type WhatIfChange = Exclude<WhatIfQuestion, { kind: 'lose-sets' | 'add' | 'edit' }>
 
 /** What to wait for. `running`: the current unit file has started. `stopped`: no machine runs it. Or a predicate. */
 export type WaitCondition = 'running' | 'stopped' | ((status: UnitWithStates) => boolean)
 
 /**
- * Cluster operations as promises. A name is a unit (`web@1`, with `.service` by default), a template (`web@`), a pattern
- * (`web-*`) or an application (`shop/`), as in fleetctl. Errors are FleetOpsError or FleetApiError.
+ * The operations of fleetctl as promises. A name is a unit (`web@1`, with `.service` by default), a template (`web@`), a
+ * pattern (`web-*`) or an application (`shop/`, or `shop` if no unit has that name). A machine is given by its host name,
+ * address, ID or a prefix of its ID.
+ *
+ * Every method rejects with a `FleetOpsError`. Any of them can have the codes `fleet-ops/invalid-argument`, `not-found`,
+ * `refused`, `unauthorized`, `unavailable` and `aborted`, and those that wait also `timeout` and `withdrawn`.
  */
 export type FleetOps = {
-  /** Stores a unit or a template without starting it. Replaces a stored text only while the unit is inactive. */
-  readonly submit: (name: string, text: string, options?: CallOptions) => Promise<void>
   /**
-   * Stores or replaces the unit, and resolves when that text runs or, for a oneshot, has exited successfully. Without
-   * `text`, starts the stored unit, or a new instance of the stored template. Resolves to the state on each machine.
-   */
-  readonly start: (name: string, text?: string, options?: CallOptions) => Promise<readonly FleetUnitState[]>
-  /** Resolves when no machine runs the unit. It stays loaded. */
-  readonly stop: (name: string, options?: CallOptions) => Promise<void>
-  /** Resolves when the unit is running again. Restarts a global unit one machine at a time. */
-  readonly restart: (name: string, options?: CallOptions) => Promise<readonly FleetUnitState[]>
-  /** Waits without changing anything, for example for a unit that another client starts. */
-  readonly waitFor: (name: string, condition: WaitCondition, options?: CallOptions) => Promise<void>
-  /**
-   * Deploys or updates an application, as `fleetctl apply` does. Resolves when the update is done, or paused for a canary.
+   * Deploys or updates an application. Resolves when the update is done, or paused for a canary.
+   *
+   * @param files the contents of the files by relative path; in Node also the path of a directory or a Compose file
    * @throws FleetOpsError `fleet-ops/invalid-unit` or `fleet-ops/refused` if nothing was changed;
    * `fleet-ops/rolled-back` or `fleet-ops/halted` if an instance failed; `fleet-ops/backup-failed` if the update is done,
    * but the first backup of a unit with `Backup=` has failed
    */
-  readonly apply: (
+  readonly apply: (name: string, files: ApplicationFiles | string, options?: ApplyOptions) => Promise<Application>
+  /** What `apply` would do. It changes nothing. @throws FleetOpsError `fleet-ops/invalid-unit` */
+  readonly diff: (name: string, files: ApplicationFiles | string, options?: DiffOptions) => Promise<Plan>
+  /** Makes a new revision with the files of an earlier one. Resolves and rejects as `apply` does. */
+  readonly rollback: (name: string, options?: RollbackOptions) => Promise<Application>
+  /** Continues an update that is paused for its canary. Resolves and rejects as `apply` does. */
+  readonly promote: (name: string, options?: CallOptions<ApplicationEvent>) => Promise<Application>
+  /**
+   * Sets the number of instances of a template with `Replicas=`. Resolves when the new ones are ready, or the surplus ones
+   * have stopped.
+   *
+   * @param name the template, or an application that has only one
+   * @throws FleetOpsError `fleet-ops/start-failed`, `fleet-ops/stop-failed` or `fleet-ops/ambiguous-name`
+   */
+  readonly scale: (name: string, count: number, options?: ScaleOptions) => Promise<Application>
+  /**
+   * Removes units, or an application with its history and secrets. Resolves when the units have stopped. Data stays.
+   * @throws FleetOpsError `fleet-ops/stop-failed`
+   */
+  readonly destroy: (name: string, options?: DestroyOptions) => Promise<void>
+  /** All applications. Their groups have no `instances`; `getApplication` has them. */
+  readonly listApplications: (options?: ReadOptions) => Promise<readonly Application[]>
+  /** One application, with its instances and its health. */
+  readonly getApplication: (name: string, options?: ReadOptions) => Promise<ApplicationWithHealth>
+  /** The last 20 revisions of an application, oldest first. */
+  readonly history: (name: string, options?: ReadOptions) => Promise<readonly ApplicationHistoryEntry[]>
+
+  /** Stores a unit or a template without starting it. Replaces a stored text only while the unit is inactive. */
+  readonly submit: (name: string, text: string, options?: CallOptions) => Promise<void>
+  /**
+   * Stores or replaces the unit, and resolves when that text runs or, for a oneshot, has exited successfully. Without
+   * `text`, starts the stored units, or a new instance of the stored template. Resolves to the state on each machine.
+   * @throws FleetOpsError `fleet-ops/invalid-unit`, `fleet-ops/unschedulable` or `fleet-ops/start-failed`
+   */
+  readonly start: (name: string, text?: string, options?: CallOptions) => Promise<readonly FleetUnitState[]>
+  /** Resolves when no machine runs the units. They stay loaded. @throws FleetOpsError `fleet-ops/stop-failed` */
+  readonly stop: (name: string, options?: CallOptions) => Promise<void>
+  /** Restarts units a few at a time, and resolves when all run again. @throws FleetOpsError `fleet-ops/start-failed` */
+  readonly restart: (name: string, options?: CallOptions) => Promise<readonly FleetUnitState[]>
+  /** Waits without changing anything, for example for a unit that another client starts. */
+  readonly waitFor: (name: string, condition: WaitCondition, options?: CallOptions) => Promise<void>
+  /** The status of all units, or of those that `name` stands for, if any: one entry for each unit and machine. */
+  readonly listUnits: (name?: string, options?: ReadOptions) => Promise<readonly UnitHealth[]>
+  /** Explains where a stored unit runs, or why it cannot be scheduled and which changes would help. */
+  readonly why: (name: string, options?: ReadOptions) => Promise<UnitExplanation>
+
+  /** The last lines of units from all their machines, oldest first. @throws FleetOpsError `fleet-ops/incomplete-log` */
+  readonly logs: (name: string, options?: LogOptions) => Promise<readonly MergedLogLine[]>
+  /** Yields the last lines and then each new one, until `signal` fires. It follows instances that move, and reconnects. */
+  readonly followLogs: (name: string, options?: FollowLogOptions) => AsyncIterable<MergedLogLine>
+  /** What has happened in the cluster, or to `name`, oldest first. The cluster keeps 40 events of each subject. */
+  readonly events: (name?: string, options?: EventOptions) => Promise<readonly RecordedEvent[]>
+  /** Yields those events and then each new one, until `signal` fires. It waits through an outage. */
+  readonly followEvents: (name?: string, options?: EventOptions) => AsyncIterable<RecordedEvent>
+
+  /** Creates the cluster's key for secrets, once. Keep the result outside the cluster: a restore needs it. */
+  readonly createSecretKey: (options?: ReadOptions) => Promise<string>
+  /**
+   * Stores up to 16 values of 90 KiB in all, also before the first `apply`, and updates the units that use them. Rejects
+   * as `apply` does; after a rollback the earlier values hold again.
+   */
+  readonly setSecrets: (application: string, values: SecretValues, options?: SecretOptions) => Promise<void>
+  /** The secrets of one application, or of all. No method returns a value. */
+  readonly listSecrets: (application?: string, options?: ReadOptions) => Promise<readonly Secret[]>
+  /** Deletes a secret that no unit uses. */
+  readonly removeSecret: (
+    application: string,
     name: string,
-    files: ApplicationFiles | SourceTree,
-    options?: CallOptions<ApplicationEvent> & Omit<CommitOptions, 'isNamed'>,
-  ) => Promise<ApplicationStatus>
-  /**
-   * What `apply` would do, as `fleetctl diff` shows it. It changes nothing; a reason against it is one of the `refusals`.
-   * @throws FleetOpsError `fleet-ops/invalid-unit`
-   */
-  readonly diff: (
-    name: string,
-    files: ApplicationFiles | SourceTree,
-    options?: Pick<CallOptions, 'signal'> & Omit<CommitOptions, 'isNamed'>,
-  ) => Promise<PreviewedPlan>
-  /** Every volume and directory in which units keep data, with its machine and its backup. */
-  readonly listData: (options?: Pick<CallOptions, 'signal'>) => Promise<readonly DataEntry[]>
-  /** Backs up a unit with `Backup=` now, and resolves to the snapshot. @throws FleetOpsError `fleet-ops/backup-failed` */
-  readonly backUp: (name: string, options?: CallOptions<BackupEvent>) => Promise<NonNullable<FleetBackup['latest']>>
-  /**
-   * Starts a unit with the data of a snapshot, by default the last good one. Resolves when the unit is ready.
-   * @throws FleetOpsError `fleet-ops/refused` if nothing was changed; `fleet-ops/transfer-failed`
-   */
-  readonly restore: (name: string, options?: TransferOptions & { readonly snapshot?: string }) => Promise<FleetBackup>
-  /** Moves a unit with `Backup=` and its data. Resolves and rejects as `restore` does. */
-  readonly moveWithData: (name: string, options?: TransferOptions) => Promise<FleetBackup>
-  /** Moves the units off machines, given by full ID. Units that fit nowhere else are listed in `staying`. */
-  readonly drain: (
-    machineIds: readonly string[],
-    options?: CallOptions & Pick<DrainOptions, 'movesData'>,
-  ) => Promise<DrainResult>
-  /**
-   * Evens out the load with at most `maxMoves` moves (default 5), and resolves to the outcome of each.
-   * @throws FleetOpsError `fleet-ops/refused` if another rebalance is under way; `fleet-ops/timeout`
-   */
+    options?: ReadOptions & BackupPasswordOption,
+  ) => Promise<void>
+
+  /** The health of the store, the machines and the units. `problems` is empty if nothing needs attention. */
+  readonly status: (options?: ReadOptions) => Promise<ClusterStatus>
+  /** All machines, also those that are down. */
+  readonly listMachines: (options?: ReadOptions) => Promise<readonly InventoryMachine[]>
+  /** Keeps new units off machines. */
+  readonly cordon: (machines: string | readonly string[], options?: ReadOptions) => Promise<void>
+  /** Ends a cordon or a drain. Units do not move back by themselves; see `rebalance`. */
+  readonly uncordon: (machines: string | readonly string[], options?: ReadOptions) => Promise<void>
+  /** Cordons machines and moves their units away. Those that cannot leave are in `staying`, so check `isDone`. */
+  readonly drain: (machines: string | readonly string[], options?: DrainOptions) => Promise<DrainResult>
+  /** Evens out the load with at most `maxMoves` moves (default 5), and resolves to the outcome of each. */
   readonly rebalance: (
     options?: CallOptions<RebalanceEvent> & { readonly maxMoves?: number | undefined },
   ) => Promise<readonly RebalanceMoveOutcome[]>
-  /** The health of the store, the machines and the units, with a list of problems, as `fleetctl status` shows it. */
-  readonly status: (options?: Pick<CallOptions, 'signal'>) => Promise<ClusterStatus>
-  /** Explains where a stored unit runs, or why it cannot be scheduled and which changes would help. */
-  readonly why: (name: string, options?: Pick<CallOptions, 'signal'>) => Promise<UnitExplanation>
   /** Predicts what a change would cause, without making it. Check `isSafe`. */
-  readonly whatIf: (
-    question: Exclude<WhatIfQuestion, { kind: 'lose-sets' }>,
-    options?: Pick<CallOptions, 'signal'>,
-  ) => Promise<Prediction>
-}
+  readonly whatIf: (question: WhatIfChange, options?: ReadOptions) => Promise<Prediction>
 
-const defaultTimeoutMs = 300_000
-
-/**
- * The operations of `fleetctl` as promises, on a client from `connectFleet` or a test cluster. It sends nothing before
- * the first call, and does not close the client. `clock` defaults to the system clock.
- */
-export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?: Clock | undefined } = {}): FleetOps {
-  const callOf = (name: string, { signal, timeoutMs = defaultTimeoutMs, onEvent }: CallOptions = {}): Call => ({
-    context: { fleet, clock, signal },
-    name,
-    timeoutMs,
-    onEvent,
-  })
-  return {
-    submit: (name, text, options) => complete(callOf(name, options), (call) => submit(call, text)),
-    start: (name, text, options) => completeWithStates(callOf(name, options), (call) => start(call, text)),
-    stop: (name, options) => complete(callOf(name, options), stop),
-    restart: (name, options) => completeWithStates(callOf(name, options), restart),
-    async waitFor(typed, condition, options) {
-      const call = callOf(typed, options)
-      for (const name of await findAwaitedUnits(call, condition))
-        await complete({ ...call, name }, (each) => waitFor(each, condition))
-    },
-    async apply(name, files, { signal, timeoutMs, onEvent, ...options } = {}) {
-      // Loaded on demand, because building a revision needs the linter and the Quadlet converter.
-      const { awaitUpdate, commitFiles } = await import('./applications/apply.ts')
-      const context = { fleet, clock, signal }
-      const plan = await commitFiles(context, name, files, options)
-      const limitMs = timeoutMs ?? (options.isRestore ? undefined : defaultTimeoutMs)
-      const status = await awaitUpdate(context, plan, limitMs, onEvent)
-      if (status.state !== 'done') return status
-      for (const outcome of await runOperation(runFirstBackups(context, status, { timeoutMs }), onEvent))
-        requireSaved(outcome)
-      return status
-    },
-    async diff(name, files, { signal, ...options } = {}) {
-      const { previewFiles } = await import('./applications/apply.ts')
-      return (await previewFiles({ fleet, clock, signal }, name, files, { ...options, isDryRun: true })).plan
-    },
-    listData: async ({ signal } = {}) => listData(await readMirror({ fleet, signal })),
-    async backUp(name, { signal, timeoutMs, onEvent } = {}) {
-      const context = { fleet, clock, signal }
-      const running = runBackup(context, await requireBackup(context, name), { timeoutMs })
-      return requireSaved(await runOperation(running, onEvent))
-    },
-    restore: (name, options) => transfer({ fleet, clock }, 'restore', name, options),
-    moveWithData: (name, options) => transfer({ fleet, clock }, 'move', name, options),
-    async drain(machineIds, { signal, timeoutMs: copyTimeoutMs, onEvent, movesData } = {}) {
-      const snapshot = await readMirror({ fleet, signal })
-      const unknown = machineIds.find((id) => !snapshot.machines.has(id))
-      if (unknown !== undefined)
-        throw new FleetOpsError('fleet-ops/not-found', `machine ${unknown} is not up`, { hint: 'give its full ID' })
-      const options = { snapshot, timeoutMs: copyTimeoutMs ?? defaultTimeoutMs, copyTimeoutMs, movesData }
-      const result = await runOperation(drain({ fleet, clock, signal }, machineIds, options), (event) => {
-        onEvent?.(event)
-        if (event.kind === 'transfer-ended') requireArrived(event.outcome)
-      })
-      if (result.isCalledOff) throw new FleetOpsError('fleet-ops/refused', 'another client has called the drain off')
-      if (result.isOver || result.isBlocked) return result
-      const units = [...result.leaving, ...result.stopping, ...result.starting].join(', ')
-      throw new FleetOpsError('fleet-ops/timeout', `${units} did not move in time`, { hint: 'the drain continues' })
-    },
-    rebalance: (options) => rebalance({ fleet, clock }, options),
-    status: ({ signal } = {}) => readClusterStatus({ fleet, clock, signal }),
-    async why(typed, options) {
-      const { context } = callOf(typed, options)
-      const { name } = await requireOneUnit(context, typed)
-      const argument = { name, path: name, typed, otherPaths: [] }
-      const found = await explainUnit(context, argument, createMemoryFileReader(new Map()))
-      if (!found.ok)
-        throw found.error === 'not-found'
-          ? await unknownNameError(context, parseName(typed))
-          : submissionToOpsError(found.error)
-      return found.value.answer
-    },
-    async whatIf(question, { signal } = {}) {
-      const snapshot = await readMirror({ fleet, signal })
-      const plan = planWhatIf(await resolveQuestionNames({ fleet, signal }, question), snapshot)
-      if (!plan.ok) throw new FleetOpsError('fleet-ops/refused', whatIfErrorLines(plan.error, () => []).join(' '))
-      assert(plan.value.kind === 'changes', 'only lose-sets plans sets of machines')
-      return predict(snapshot, plan.value)
-    },
-  }
-}
-
-async function rebalance(
-  { fleet, clock }: OpsContext,
-  { signal, timeoutMs = defaultTimeoutMs, onEvent, maxMoves }: Parameters<FleetOps['rebalance']>[0] = {},
-): Promise<readonly RebalanceMoveOutcome[]> {
-  const context = { fleet, clock, signal }
-  const proposal = await proposeRebalance(context, { maxMoves })
-  if (proposal.kind === 'under-way')
-    throw new FleetOpsError('fleet-ops/refused', 'another rebalance is under way', {
-      hint: "wait for it, or withdraw its moves with the client's cancelRebalance",
-    })
-  const { plan } = proposal
-  if (plan.moves.length === 0) return []
-  await fleet.startRebalance({ moves: plan.moves }, signal).catch(throwRefused)
-  const outcomes: RebalanceMoveOutcome[] = []
-  const isOver = await runOperation(followRebalance(context, plan.moves, { timeoutMs }), (event) => {
-    onEvent?.(event)
-    if (event.kind === 'ended') outcomes.push(event)
-  })
-  if (isOver) return outcomes
-  const message = `${plan.moves.length - outcomes.length} of ${plan.moves.length} moves did not end in time`
-  throw new FleetOpsError('fleet-ops/timeout', message, { hint: 'the rebalance continues' })
-}
-
-async function transfer(
-  { fleet, clock = systemClock }: OpsContext,
-  kind: 'move' | 'restore',
-  typed: string,
-  { signal, timeoutMs, onEvent, ...request }: TransferOptions & { readonly snapshot?: string | undefined } = {},
-): Promise<FleetBackup> {
-  const context = { fleet, clock, signal }
-  const { unit } = await requireBackup(context, typed)
-  const started = await fleet.startTransfer(unit, { ...request, kind }, signal).catch(throwRefused)
-  if (started === 'no-such-unit') throw notFoundError(unit)
-  const startMs = clock.monotonicMs()
-  const outcome = await runOperation(followTransfer(context, started, { timeoutMs }), onEvent)
-  if (request.to !== undefined || !hasLostItsHome(outcome)) return requireArrived(outcome)
-  const again = { ...request, snapshot: outcome.transfer.snapshot?.id ?? request.snapshot, signal, onEvent }
-  return await transfer(context, kind, unit, {
-    ...again,
-    timeoutMs: timeLeftMs(timeoutMs, clock.monotonicMs() - startMs),
-  })
-}
-
-type Call = {
-  readonly context: OpsContext
-  readonly name: string
-  readonly timeoutMs: number
-  readonly onEvent: CallOptions['onEvent']
-}
-
-/** Runs an operation, and throws at the first event that reports a failure. */
-async function complete(call: Call, operation: (call: Call) => OperationEvents<FleetOpsEvent>): Promise<void> {
-  const isDone = await runOperation(operation(call), (event) => {
-    call.onEvent?.(event)
-    const error = failureEventToError(event)
-    if (error !== undefined) throw error
-  })
-  assert(isDone, `an operation on ${call.name} yields the reason of its failure`)
-}
-
-async function completeWithStates(call: Call, operation: (call: Call) => OperationEvents<FleetOpsEvent>) {
-  await complete(call, operation)
-  const names = (await resolveName(call.context, call.name)).units.map((unit) => unit.name)
-  return await findUnitStates(call.context.fleet, names, call.context.signal)
-}
-
-/** A single unit need not exist yet. Nothing waits for a load-only unit to run. */
-async function findAwaitedUnits({ context, name }: Call, condition: WaitCondition): Promise<readonly string[]> {
-  const resolved = await resolveName(context, name)
-  if (resolved.kind === 'unit') return [resolved.name]
-  if (!resolved.exists) throw await unknownNameError(context, resolved)
-  const { toRun } = await selectUnitsToRun(context, toUnitSelection([resolved]))
-  return (condition === 'running' ? toRun : resolved.units).map((unit) => unit.name)
-}
-
-function submitText({ context, name }: Call, verb: 'submit' | 'start', text: string | undefined) {
-  if (text !== undefined && (isGlobPattern(name) || name.includes('/')))
-    throw new FleetOpsError('fleet-ops/invalid-unit', `${name} is not a unit name`, { hint: 'give no path or pattern' })
-  const files = createMemoryFileReader(new Map(text === undefined ? [] : [[withDefaultServiceSuffix(name), text]]))
-  return submitUnits(context, { verb, args: [name], files, replace: text !== undefined, isRolling: true })
-}
-
-async function* submit(call: Call, text: string): OperationEvents<FleetOpsEvent> {
-  return (yield* submitText(call, 'submit', text)) !== undefined
-}
-
-async function* start(call: Call, text: string | undefined): OperationEvents<FleetOpsEvent> {
-  const submitted = yield* submitText(call, 'start', text)
-  if (submitted === undefined) return false
-  // Wait for this unit file's hash even if the file was stored already: another client may have sent it a moment ago.
-  const units = submitted.map((unit) => ({ ...unit, expectedHash: hashOptions(unit.options) }))
-  return yield* activateUnits(call.context, units, { verb: 'start', timeoutMs: call.timeoutMs })
-}
-
-async function* restart({ context, name, timeoutMs }: Call): OperationEvents<FleetOpsEvent> {
-  const selection = await requireNames(context, [name])
-  const { toRun } = await selectUnitsToRun(context, selection)
-  return yield* restartUnits(context, toRun, { timeoutMs, onlyIfRunning: selection.implied })
-}
-
-async function* stop({ context, name, timeoutMs }: Call): OperationEvents<FleetOpsEvent> {
-  const { units } = await requireNames(context, [name])
-  const names = units.map((unit) => unit.name)
-  const states = await findUnitStates(context.fleet, names, context.signal)
-  return yield* stopUnits(context, units, { verb: 'stop', states, onlyIfRunning: new Set(names), timeoutMs })
-}
-
-async function* waitFor({ context, name, timeoutMs }: Call, condition: WaitCondition): OperationEvents<FleetOpsEvent> {
-  const holds = typeof condition === 'function' ? condition : preconditions[condition]
-  const check = (_: string, status: UnitWithStates) => ({ isDone: holds(status) })
-  const [late] = yield* pollUnits(context, { names: [name], goal: 'condition', check, timeoutMs })
-  if (late !== undefined) throw timeoutError(late, 'meet the condition')
-  if (condition !== 'running') return true
-  const unit = await context.fleet.getUnit(name, context.signal)
-  if (unit === undefined) throw notFoundError(name)
-  const { options } = unit
-  const source = storedUnitSource(unit)
-  const starting = { name, options, isGlobal: isGlobalUnit(name, options), source, statesBefore: [] }
-  const wait = { targetState: 'launched', timeoutMs } as const
-  return yield* waitForStart(context, [{ ...starting, expectedHash: hashOptions(options) }], wait)
-}
-
-const preconditions = {
-  running: ({ unit }: UnitWithStates) => unit?.targetState === 'launched',
-  stopped: isStopped,
+  /** Every volume and directory in which units keep data, with its machine and its backup. */
+  readonly listData: (options?: ReadOptions) => Promise<readonly DataEntry[]>
+  /** Backs up a unit with `Backup=` now. @throws FleetOpsError `fleet-ops/backup-failed` */
+  readonly backUp: (name: string, options?: CallOptions<BackupEvent>) => Promise<BackupSnapshot>
+  /**
+   * Starts a unit with the data of a snapshot, by default the last good one. Resolves when the unit is ready.
+   * @throws FleetOpsError `fleet-ops/transfer-failed` or `fleet-ops/start-failed`
+   */
+  readonly restore: (
+    name: string,
+    options?: TransferOptions & { readonly snapshot?: string | undefined },
+  ) => Promise<FleetBackup>
+  /** Moves a unit with `Backup=` and its data. Resolves and rejects as `restore` does. */
+  readonly moveWithData: (name: string, options?: TransferOptions) => Promise<FleetBackup>
 }

@@ -4,8 +4,24 @@
  * @packageDocumentation
  */
 
+export {
+  type ConnectionSource,
+  contextsPath,
+  localContextName,
+  mayUseContext,
+  type OpenClient,
+} from './node/connection-settings.ts'
+export {
+  findContext,
+  type NamedContext,
+  readContexts,
+  requireContext,
+  updateContexts,
+  withoutContext,
+} from './node/contexts-file.ts'
 export { createLintContext, type FoundLintFiles, findLintFiles, writeLintFile } from './node/lint-files.ts'
 export { createFileReader, unitFileBytesMax } from './node/local-files.ts'
+export { openConnection, readClientTlsFiles } from './node/open-connection.ts'
 export { type SavedImage, type SaveImageRequest, saveImage } from './node/save-image.ts'
 export { openDirectory } from './node/source-tree.ts'
 export { writeTree } from './node/write-tree.ts'

@@ -16,6 +16,17 @@ export {
 export { type PlanOptions, pruneRefusal } from './applications/plan-revision.ts'
 export { listPlannedUnits } from './applications/planned-units.ts'
 export { type ApplicationPreview, hasDifferences, onlyAddsUnits, previewApplication } from './applications/preview.ts'
+export {
+  type DestroyRequest,
+  findGoalOfSecrets,
+  findScalableGroup,
+  isGoalReached,
+  listSecretNames,
+  removeSecrets,
+  requestDestroy,
+  requestRollback,
+  startsUpdate,
+} from './applications/requests.ts'
 export { readRevisionFacts } from './applications/revision-facts.ts'
 export { readSourceChange } from './applications/source-change.ts'
 export type { UploadProgress } from './applications/upload-large-files.ts'
@@ -33,7 +44,7 @@ export { type FleetSnapshot, isGlobalUnit, toFleetSnapshot } from './cluster/clu
 export { drain, findBackupsOn, withMovableData } from './cluster/drain.ts'
 export { filterMachines, findMachine, findMachines, findUpMachine } from './cluster/find-machine.ts'
 export { findUnitOrMachine } from './cluster/find-unit-or-machine.ts'
-export { followEvents } from './cluster/follow-events.ts'
+export { followEvents, resolveLoggedMachine, selectEvents } from './cluster/follow-events.ts'
 export { type InventoryMachine, readInventory } from './cluster/inventory.ts'
 export { labelScenario, parseLabelChanges } from './cluster/label-changes.ts'
 export {
@@ -58,6 +69,7 @@ export { describeFaultTolerance, describeStoreMember, storeMemberAddress } from 
 export { listTimers, type TimerStatus } from './cluster/timers.ts'
 export { cancelReboots, type RebootEvent, requestReboots, waitForReboots } from './cluster/wait-for-reboots.ts'
 export { answerLines, conflictAnswer, conflictReason, type OpsContext, undefinedIfNotFound } from './context.ts'
+export { createFleetOps } from './create-fleet-ops.ts'
 export {
   type BackupOutcome,
   describeBackup,
@@ -135,7 +147,7 @@ export { type LocalApplication, type ReadApplicationOptions, readApplication } f
 export { createMemoryFileReader, expandFileGlobs, readUnitFiles, type UnitFileReader } from './files/read-unit-files.ts'
 export { type FileReadResult, isTemplate, parseUnitArguments } from './files/unit-argument.ts'
 export { chooseUnitSource, formatFileLine, storedUnitSource } from './files/unit-source.ts'
-export { createFleetOps, type FleetOpsEvent } from './fleet-ops.ts'
+export type { FleetOps, FleetOpsEvent } from './fleet-ops.ts'
 export { formatAge, formatUtcMinute } from './format-age.ts'
 export { readApplicationHealth } from './health/application-health.ts'
 export { assessCluster, type ClusterStatus } from './health/assess.ts'

@@ -15,7 +15,7 @@ const optionsOf = (program: string) => [{ section: 'Service', name: 'ExecStart',
 async function setUp() {
   const cluster = await createTestCluster({ machines: 3 })
   onTestFinished(() => cluster[Symbol.asyncDispose]())
-  return { cluster, wait: cluster.wait, fleet: createFleetOps(cluster.client, { clock: cluster.clock }) }
+  return { cluster, wait: cluster.wait, fleet: createFleetOps(cluster.client, { clock: cluster.clock, openDirectory }) }
 }
 
 describe('apply', () => {
@@ -28,7 +28,7 @@ describe('apply', () => {
     expect(await wait(fleet.apply('shop', web('/bin/v1')))).toMatchObject({ state: 'done' })
     await expect(wait(fleet.apply('shop', web('/nonexistent/v2')))).rejects.toMatchObject({
       code: 'fleet-ops/rolled-back',
-      message: expect.stringMatching(/^revision 2 of shop was rolled back: web@\d.service: /),
+      message: expect.stringMatching(/^revision 2 of shop was rolled back: web@\d.service on \w+: /),
     })
     expect((await cluster.client.getUnit('web@1.service'))?.options).toContainEqual(optionsOf('/bin/v1')[0])
 
@@ -45,8 +45,10 @@ describe('apply', () => {
     const compose =
       'services:\n  db:\n    image: docker.io/library/redis:7\n    volumes: [data:/data]\nvolumes:\n  data:\n'
     writeFileSync(join(folder, 'compose.yaml'), compose, { mode: 0o644 })
-    const plan = await wait(fleet.diff('shop', openDirectory(folder)?.tree ?? {}))
-    expect(plan.newStorage).toMatchObject([{ name: 'shop_data', at: { path: 'compose.yaml' }, isEmpty: true }])
+    const plan = await wait(fleet.diff('shop', folder))
+    expect(plan.newStorage).toMatchObject([
+      { name: 'shop_data', at: { path: join(folder, 'compose.yaml') }, isEmpty: true },
+    ])
     expect(await cluster.client.getApplication('shop')).toBe('no-such-application')
   })
 

@@ -1,21 +1,18 @@
-import { createFleetOps, FleetOpsError } from '@cluster/fleet-ops'
-import { createTestCluster } from '@cluster/testing'
+import { connectFleetOps, FleetOpsError } from '@cluster/fleet-ops'
 
-// With a real cluster: createFleetOps(connectFleet({ endpoint })), or createFetchFleetClient() in a web page.
-const cluster = await createTestCluster({ machines: 3 })
-const ops = createFleetOps(cluster.client, { clock: cluster.clock })
+const filesFor = (command = '') => ({
+  'web@.service': `[Service]\nExecStart=${command}\n\n[X-Fleet]\nReplicas=2\n`,
+})
 
-async function deploy(program = '') {
-  try {
-    const [state] = await ops.start('web.service', `[Service]\nExecStart=${program}\n`)
-    console.log(`${program} is ${state?.subState}`)
-  } catch (error) {
-    if (!(error instanceof FleetOpsError)) throw error
-    console.log(`${error.code}: ${error.reason?.text}`)
-  }
+const ops = await connectFleetOps()
+try {
+  const shop = await ops.apply('shop', filesFor('/bin/sleep infinity'))
+  console.log(`revision ${shop.revision}: ${shop.ready} of ${shop.size} ready`)
+  await ops.apply('shop', filesFor('/nonexistent/web'))
+} catch (error) {
+  if (!(error instanceof FleetOpsError)) throw error
+  console.log(`${error.code}: revision ${error.revision}: ${error.reason?.text}`)
+  for (const line of error.log) console.log(line)
+} finally {
+  await ops.close()
 }
-
-// `wait` advances the virtual time of the test cluster.
-await cluster.wait(deploy('/usr/bin/web'))
-await cluster.wait(deploy('/nonexistent/web'))
-await cluster.close()

@@ -5,6 +5,7 @@ import { defaultLargeFileQuotaBytes, importWhatIf } from '@cluster/fleet'
 import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api'
 import { createHandle, type Handle, waitForPendingYields } from '@cluster/prelude'
+import { TestingError } from './errors.ts'
 import type { FakeSnapshot } from './fakes/fake-backups.ts'
 import { connectToMembers, type MemberNetwork } from './fakes/member-network.ts'
 import { createModelKv, type ModelKv } from './fakes/model-kv.ts'
@@ -58,7 +59,7 @@ export type TestCluster = Handle & {
    * Advances time until no unit has started or stopped, and no machine has joined or left, for `quietMs`. Default:
    * 30 s plus twice the machines' TTL, which outlasts a failover and a change of the engine's leader.
    *
-   * @throws Error if the cluster still changes after 30 minutes of virtual time
+   * @throws TestingError if the cluster still changes after 30 minutes of virtual time
    */
   readonly settle: (quietMs?: number) => Promise<void>
   /** Advances time until `work` has settled: for calls that sleep on {@link TestCluster.clock}. */
@@ -160,7 +161,9 @@ async function advanceUntilStable(clock: ManualClock, observe: () => string, qui
   let [last, changedMs] = [observe(), startMs]
   while (clock.monotonicMs() - changedMs < quietMs) {
     if (changedMs - startMs > virtualTimeoutMs) {
-      throw new Error('the cluster has not settled after 30 minutes of virtual time; look at the `log` of its machines')
+      throw new TestingError('testing/timeout', 'the cluster has not settled after 30 minutes of virtual time', {
+        hint: 'its events show what keeps changing',
+      })
     }
     await runEventLoopTurns(2)
     await clock.advance(settleStepMs)

@@ -1,24 +1,16 @@
 /**
- * Test against a whole cluster in one process, in virtual time. Its fakes can also be used alone. The
- * contract suites for implementers of a port are `@cluster/testing/contracts/kv` and `…/contracts/unit-manager`.
+ * Test your programs in one process and in virtual time: `simulateCluster` for those that use `@cluster/fleet-ops`, and
+ * `createModelKv` for those that take a `Kv`. `@cluster/testing/replica` tests a state machine, and
+ * `@cluster/testing/contracts/kv` an implementation of `Kv`.
  * @packageDocumentation
  */
 
-export { createTestCluster, type MachineRef, type TestCluster, type TestClusterOptions } from './cluster.ts'
-export { startTestDaemon, type TestDaemon, type TestDaemonOptions } from './daemon.ts'
-export { createFakeAgeCipher, fakeAgeKey } from './fakes/fake-age.ts'
-export type { FakeBackups, FakeSnapshot } from './fakes/fake-backups.ts'
-export type { FakeHost, FakeProcess, FakeProcessRequest } from './fakes/fake-host.ts'
-export { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
-export { connectToMembers, type MemberNetwork } from './fakes/member-network.ts'
-export type { MemoryLargeFiles } from './fakes/memory-large-files.ts'
+export { TestingError } from './errors.ts'
 export { createModelKv, type ModelKv, type ModelKvOptions } from './fakes/model-kv.ts'
-export {
-  createTestMachine,
-  type HealthScript,
-  type LogLine,
-  type TestMachine,
-  type TestMachineOptions,
-  testMachineId,
-} from './machine.ts'
 export { createManualClock, type ManualClock } from './manual-clock.ts'
+export {
+  type SimulateClusterOptions,
+  type SimulatedCluster,
+  type SimulatedMachine,
+  simulateCluster,
+} from './simulate-cluster.ts'

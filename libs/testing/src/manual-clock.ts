@@ -1,5 +1,6 @@
 /** A virtual clock for tests: time moves only in `advance`. */
-import type { Clock } from '@cluster/prelude'
+import { type Clock, argumentRules as is } from '@cluster/prelude'
+import { checkArgument, timeRule } from './errors.ts'
 
 /** A clock that stands still until a test advances it, from `createManualClock`. */
 export type ManualClock = Clock & {
@@ -18,8 +19,11 @@ type Sleeper = { readonly untilMs: number; readonly wake: () => void }
  * A clock that stands at `startMs` (default: 2020-01-01) until it is advanced. Wall and monotonic time are equal.
  *
  * @param waitUntilIdle awaited each time before the clock moves, for work that takes more than microtasks
+ * @throws TestingError `testing/invalid-argument`
  */
 export function createManualClock(startMs = 1_577_836_800_000, waitUntilIdle?: () => Promise<void>): ManualClock {
+  checkArgument.argument('startMs', startMs, timeRule)
+  checkArgument.argument('waitUntilIdle', waitUntilIdle, is.optional(is.function))
   let nowMs = startMs
   const sleepers = new Set<Sleeper>()
   const settle = waitUntilIdle === undefined ? runMicrotasks : () => runMicrotasks().then(waitUntilIdle)
@@ -41,6 +45,7 @@ export function createManualClock(startMs = 1_577_836_800_000, waitUntilIdle?: (
         signal?.addEventListener('abort', wake, { once: true })
       }),
     advance: async (ms) => {
+      checkArgument.argument('ms', ms, timeRule)
       const endMs = nowMs + ms
       await settle()
       for (;;) {

@@ -3,6 +3,8 @@
  * determines the whole run. Unlike the main entry, this one needs Node.
  * @packageDocumentation
  */
+
+export { TestingError } from './errors.ts'
 export {
   type ReplicaFault,
   type ReplicaSimulation,

@@ -1,5 +1,6 @@
 /** Waiting for code that sleeps on a manual clock. */
 import { yieldToEventLoop } from '@cluster/prelude'
+import { TestingError } from './errors.ts'
 import type { ManualClock } from './manual-clock.ts'
 
 const stepMs = 500
@@ -15,7 +16,7 @@ export async function runEventLoopTurns(count: number): Promise<void> {
  * Advances the clock in steps of half a second until `work` has settled, and returns its result. No time passes if it
  * settles without sleeping.
  *
- * @throws Error if `work` is still pending after 30 minutes of virtual time
+ * @throws TestingError if `work` is still pending after 30 minutes of virtual time
  */
 export async function advanceUntilSettled<T>(clock: ManualClock, work: Promise<T>): Promise<T> {
   let isSettled = false
@@ -25,7 +26,8 @@ export async function advanceUntilSettled<T>(clock: ManualClock, work: Promise<T
   work.then(markSettled, markSettled)
   await clock.advance(0)
   for (let waitedMs = 0; !isSettled; waitedMs += stepMs) {
-    if (waitedMs >= virtualTimeoutMs) throw new Error('the promise is still pending after 30 minutes of virtual time')
+    if (waitedMs >= virtualTimeoutMs)
+      throw new TestingError('testing/timeout', 'the promise is still pending after 30 minutes of virtual time')
     await runEventLoopTurns(2)
     if (!isSettled) await clock.advance(stepMs)
   }

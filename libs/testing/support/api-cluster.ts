@@ -3,7 +3,7 @@
 import type { AuditEntry, FleetConfig } from '@cluster/fleet'
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import type { HttpRequest, HttpResponse } from '@cluster/http'
-import * as testing from '../src/index.ts'
+import * as testing from '../src/internal.ts'
 
 type Recorded = {
   readonly audited: AuditEntry[]

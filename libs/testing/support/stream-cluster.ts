@@ -2,7 +2,7 @@
 
 import type { FleetOptions } from '@cluster/fleet'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api'
-import { createMessageSocketPair, type HttpRequest } from '@cluster/http'
+import { createMessageSocketPair } from '@cluster/http'
 import { createChannel } from '@cluster/prelude'
 import type {
   ContainerImage,
@@ -14,42 +14,11 @@ import type {
   UnitSessionRequest,
 } from '@cluster/unit-manager'
 import { createTestCluster } from '../src/cluster.ts'
+import { requestWithCertificate } from '../src/fakes/log-network.ts'
+import { createMemoryJournal } from '../src/fakes/memory-journal.ts'
 import { testMachineId } from '../src/machine.ts'
-import { createApiRequest } from './api-cluster.ts'
 
 type StreamPorts = NonNullable<FleetOptions['streamPorts']>
-
-const isOfRun = ({ invocationId }: JournalEntry, wanted = invocationId): boolean => invocationId === wanted
-
-/** The journal of one machine. `followers` has an entry for each open `journalctl --follow`. */
-function createJournal() {
-  const entries: JournalEntry[] = []
-  const followers = new Set<(entry: JournalEntry) => void>()
-  const scanLog: StreamPorts['scanLog'] = async function* (scan, signal) {
-    const { units, invocation, order, sinceMs = 0, untilMs = Infinity } = scan
-    const isSelected = (entry: JournalEntry) =>
-      units.includes(entry.unit) && isOfRun(entry, invocation) && entry.timeMs >= sinceMs && entry.timeMs <= untilMs
-    const past = order === 'newest-first' ? entries.toReversed() : [...entries]
-    const news = createChannel<JournalEntry>()
-    if (order === 'follow') followers.add(news.send)
-    else news.close()
-    signal.addEventListener('abort', news.close)
-    try {
-      for (let at = 0; at < past.length; at += 100) yield past.slice(at, at + 100).filter(isSelected)
-      for await (const entry of news) yield [entry].filter(isSelected)
-    } finally {
-      followers.delete(news.send)
-    }
-  }
-  const readLog: FleetOptions['readLog'] = async function* ({ unit, invocationId, lines }) {
-    yield* entries.filter((entry) => entry.unit === unit && isOfRun(entry, invocationId)).slice(-lines)
-  }
-  const write = (entry: JournalEntry): void => {
-    entries.push(entry)
-    for (const follower of followers) follower(entry)
-  }
-  return { scanLog, readLog, write, followers }
-}
 
 /**
  * Fake commands. Each reports its signals and sizes on stderr. `cat` copies its input to stdout and exits with 3, and any
@@ -83,20 +52,7 @@ function createSessions() {
   return { openSession, running }
 }
 
-/** A request to a member's port for joins, with a verified certificate of this role. */
-export const requestWithCertificate = (
-  path: string,
-  holder: string,
-  role: 'agent' | 'operator' = 'agent',
-): HttpRequest => ({
-  ...createApiRequest('GET', path),
-  peer: {
-    kind: 'tcp',
-    address: '10.0.0.9',
-    port: 1,
-    certificate: { commonName: '', fingerprint256: '', role: { role, holder } },
-  },
-})
+export { requestWithCertificate }
 
 type StreamClusterOptions = {
   /** The machine with this index opens no link. */
@@ -114,7 +70,7 @@ export async function createStreamCluster({
   audit,
   secretHistoryFile,
 }: StreamClusterOptions = {}) {
-  const journals = [createJournal(), createJournal(), createJournal()] as const
+  const journals = [createMemoryJournal(), createMemoryJournal(), createMemoryJournal()] as const
   const sessions = [createSessions(), createSessions(), createSessions()] as const
   /** What each machine reports. A test replaces the entries. */
   const usages: (() => Promise<MachineUsage>)[] = journals.map(() => async () => ({ units: [] }))

@@ -1,12 +1,10 @@
-import { createTestCluster } from '@cluster/testing'
+import { simulateCluster } from '@cluster/testing'
 
-const cluster = await createTestCluster({ machines: 3 })
-const options = [{ section: 'Service', name: 'ExecStart', value: '/usr/bin/web' }]
-await cluster.client.putUnit('web.service', { options, targetState: 'launched' })
-await cluster.settle()
+const cluster = await simulateCluster({ machines: 3 })
+await cluster.ops.apply('shop', { 'web.service': '[Service]\nExecStart=/usr/bin/web\n' })
 console.log('runs on', cluster.runsOn('web.service').join())
 
-await cluster.powerOff(0)
+await cluster.powerOff('m1')
 await cluster.settle()
-console.log('runs on', cluster.runsOn('web.service').join(), 'of', (await cluster.client.listMachines()).length)
+console.log('runs on', cluster.runsOn('web.service').join())
 await cluster.close()

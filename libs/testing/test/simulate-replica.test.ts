@@ -115,5 +115,5 @@ it.each(['apply', 'restore'])('reports an exception of %s as the cause', async (
 })
 
 it.each([{ members: 0 }, { faults: ['flood'] }, { seed: undefined }, { duration: 5 }])('refuses %j', (options) =>
-  expect(run(1, Ledger, options)).rejects.toThrow(RangeError),
+  expect(run(1, Ledger, options)).rejects.toMatchObject({ code: 'testing/invalid-argument' }),
 )

@@ -21,6 +21,7 @@ import {
   countReady,
   describeTransfer,
   hasDifferences,
+  isGoalReached,
   type MachinesById,
   machineLabel,
   parseName,
@@ -154,7 +155,7 @@ export async function followApplication(
     }
     const outcome = await runOperation(watching, show).finally(progress.clear)
     const lines = renderOutline(renderApplicationOutcome(name, outcome), machines)
-    const isSuccess = goal.kind === 'destroy' ? outcome.kind === 'destroyed' : ['done', 'paused'].includes(outcome.kind)
+    const isSuccess = isGoalReached(goal, outcome)
     const { kind, status } = outcome
     if (isSuccess && !isJson) io.stdout.write(renderLines(lines))
     const backups =

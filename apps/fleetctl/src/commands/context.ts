@@ -1,9 +1,16 @@
 /** `fleetctl context`: lists, chooses and deletes the logins of `fleetctl login`. Not in the original. */
 
 import { type CommandGroup, confirm, confirmationFlags, defineCommand, exitCodes } from '@cluster/cli'
-import { contextsPath, localContextName } from '../choose-context.ts'
+import {
+  contextsPath,
+  localContextName,
+  readContexts,
+  requireContext,
+  updateContexts,
+  withoutContext,
+} from '@cluster/fleet-ops/internal/node'
+import { connectionSourceOf } from '../connection-source.ts'
 import type { CommandContext } from '../context.ts'
-import { readContexts, requireContext, updateContexts, withoutContext } from '../files/contexts-file.ts'
 import { tableFlags } from '../flags.ts'
 import { printDone, printList, printUsage } from '../print/messages.ts'
 
@@ -11,7 +18,7 @@ const list = defineCommand<CommandContext, typeof tableFlags>({
   flags: tableFlags,
   argsMax: 0,
   run: async (context, { flags }) => {
-    const file = readContexts(contextsPath(context))
+    const file = readContexts(contextsPath(connectionSourceOf(context)))
     const current = context.settings.context || (file.current ?? localContextName)
     const json = [
       { name: localContextName, user: null, endpoints: [] },
@@ -33,7 +40,7 @@ const use = defineCommand({
   argsMax: 1,
   run: async (context: CommandContext, { args: [name] }) => {
     if (name === undefined) return printUsage(context, 'Name a context', 'context use production')
-    await updateContexts(contextsPath(context), (file) => ({
+    await updateContexts(contextsPath(connectionSourceOf(context)), (file) => ({
       ...file,
       current: name === localContextName ? undefined : requireContext(file, name).name,
     }))
@@ -47,11 +54,11 @@ const remove = defineCommand({
   argsMax: 1,
   run: async (context: CommandContext, { args: [name], flags }) => {
     if (name === undefined) return printUsage(context, 'Name a context', 'context delete production')
-    const { user } = requireContext(readContexts(contextsPath(context)), name)
+    const { user } = requireContext(readContexts(contextsPath(connectionSourceOf(context))), name)
     const effects = [`Deletes the login of ${user} to ${name} from this computer.`]
     const ended = await confirm(context, flags, { effects, question: 'Delete the context?' })
     if (ended !== undefined) return ended
-    await updateContexts(contextsPath(context), (file) => withoutContext(file, name))
+    await updateContexts(contextsPath(connectionSourceOf(context)), (file) => withoutContext(file, name))
     context.io.stdout.write(
       `Deleted the context ${name}. Copies of its token stay valid until they expire, or "fleetctl auth end ID".\n`,
     )

@@ -1,14 +1,14 @@
 /** `fleetctl doctor` checks this machine; `doctor tls HOST` a TLS connection and its certificates. Not in fleet. */
 import { defineCommand, exitCodes, type Invocation, printJson } from '@cluster/cli'
+import { mayUseContext, readClientTlsFiles } from '@cluster/fleet-ops/internal/node'
 import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError, urlHostname } from '@cluster/http'
 import { checkHost, createLocalHostProbe, type HostCheckResult } from '@cluster/machine-setup'
 import { type Certificate, check, readCertificate, readRevocationLists, type TlsKeyPurpose } from '@cluster/pki'
 import { readCertificates, renderName } from '@cluster/pki/internal'
 import { describeError } from '@cluster/prelude'
-import { isClusterMachine, mayUseContext, withLocalContext } from '../choose-context.ts'
+import { connectionSourceOf, isClusterMachine, withLocalContext } from '../connection-source.ts'
 import type { CommandContext } from '../context.ts'
 import { outputFlags } from '../flags.ts'
-import { readClientTlsFiles } from '../open-fleet.ts'
 import { describeFailure, printFailure, printUsage } from '../print/messages.ts'
 
 /** One result of `fleetctl doctor`. Scripts rely on these keys in the JSON output. */
@@ -40,13 +40,13 @@ export const command = defineCommand({
 })
 
 async function run(context: CommandContext, { args, flags }: Invocation<typeof outputFlags>): Promise<number> {
-  const { io, settings } = context
+  const { io } = context
   if (args.length === 0) return await examineComputer(context, flags.output === 'json')
   const [topic, host, ...others] = args
   const url = topic === 'tls' && others.length === 0 ? urlOf(host ?? '') : undefined
   if (url === undefined) return printUsage(context, 'Give no arguments, or tls and a host', 'doctor tls 10.0.0.1:49153')
   try {
-    const tls = (await readClientTlsFiles(settings)) ?? {}
+    const tls = (await readClientTlsFiles(connectionSourceOf(context))) ?? {}
     const chain = await fetchServerCertificates(url.origin, { tls })
     const [server, ...intermediates] = chain.map((one) => readCertificate(one))
     const findings = [
@@ -94,13 +94,14 @@ async function examineComputer(context: CommandContext, isJson: boolean): Promis
 
 /** One result for each member of the context that is in use; none without a context. */
 async function checkContext(context: CommandContext): Promise<readonly HostCheckResult[]> {
-  if (!mayUseContext(context)) return []
-  const { findContext, probeMembers } = await import('../open-context.ts')
-  if (findContext(context) === undefined) return []
+  const source = connectionSourceOf(context)
+  if (!mayUseContext(source)) return []
+  const { findContext, probeMembers } = await import('../probe-context.ts')
+  if (findContext(source) === undefined) return []
   // Any request updates the saved members, so that those which were replaced are not reported.
   await using fleet = await context.openFleet(context)
   await fleet.clusterInfo(context.signal).catch(() => undefined)
-  const session = findContext(context)
+  const session = findContext(source)
   if (session === undefined) return []
   return (await probeMembers(session, context.signal)).map(({ url, error }) => {
     const member = `${url} (context ${session.name})`

@@ -2,7 +2,6 @@
 import { booleanFlag, exitCodes, type Invocation, outputFlag, stringFlag } from '@cluster/cli'
 import type { EventQuery, RecordedEvent } from '@cluster/fleet-api'
 import {
-  compileName,
   findMachine,
   followEvents,
   type MachinesById,
@@ -10,7 +9,8 @@ import {
   parseSince,
   type ResolvedName,
   readKnownMachines,
-  resolveName,
+  resolveLoggedMachine,
+  selectEvents,
   suggestNames,
   unknownNameText,
   withMachineLabels,
@@ -56,18 +56,13 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof eve
     return printUsage(context, message, 'events --since yesterday')
   }
   let machines = await readKnownMachines(context)
-  // Events outlive their subject, so a name that the cluster no longer has is asked for, too.
-  const named = given === undefined ? undefined : await resolveName(context, given, { includesUnreadable: true })
-  const subject = {
-    unit: named?.kind === 'unit' || named?.kind === 'template' ? named.name : undefined,
-    application: named?.kind === 'application' ? named.name : undefined,
-  }
-  const matches = named?.kind === 'pattern' ? compileName(named) : undefined
-  const isMeant = (event: RecordedEvent) =>
-    matches === undefined || (event.subjectKind === 'unit' && matches(event.subject))
+  const { named, subject, isMeant } = await selectEvents(context, given)
   const query: EventQuery = {
     ...subject,
-    machineId: flags.machine === '' ? undefined : resolveMachine(flags.machine, machines),
+    machineId:
+      flags.machine === ''
+        ? undefined
+        : unwrapOrThrow('Cannot show events: ', resolveLoggedMachine(flags.machine, machines)),
     sinceMs: Math.max(0, Math.floor(sinceMs)),
   }
   const print = (events: readonly RecordedEvent[]): void => {
@@ -108,10 +103,6 @@ async function suggestSubject(context: FleetContext, named: ResolvedName, machin
   const { events } = await context.fleet.listEvents({ application: typed }, context.signal)
   return events.length > 0 ? `For the application: fleetctl events ${typed}/` : await suggestNames(context, named)
 }
-
-/** A machine that was revoked or forgotten still has events, under its full ID. */
-const resolveMachine = (text: string, machines: MachinesById): string =>
-  /^[\da-f]{32}$/.test(text) ? text : unwrapOrThrow('Cannot show events: ', findMachine(text, machines)).id
 
 function rowOf(event: RecordedEvent, machines: MachinesById): readonly string[] {
   const { atMs, subjectKind, subject, machineId, isOnManyMachines, lastLine, count, lastAtMs } = event

@@ -3,9 +3,9 @@
 import { defineCommand } from '@cluster/cli'
 import { connectSession, type FleetSession, isSameCluster, logIn, logOut, parseLoginToken } from '@cluster/fleet-api'
 import { pluralize } from '@cluster/fleet-ops/internal'
-import { contextsPath, localContextName } from '../choose-context.ts'
+import { contextsPath, localContextName, type NamedContext, updateContexts } from '@cluster/fleet-ops/internal/node'
+import { connectionSourceOf } from '../connection-source.ts'
 import type { CommandContext } from '../context.ts'
-import { type NamedContext, updateContexts } from '../files/contexts-file.ts'
 import { createRequestLog, printDone, printFailure, printStderr, printUsage } from '../print/messages.ts'
 
 export const command = defineCommand({
@@ -32,7 +32,7 @@ export const command = defineCommand({
 
 async function run(context: CommandContext, given: string | undefined): Promise<number> {
   const { signal } = context
-  const path = contextsPath(context)
+  const path = contextsPath(connectionSourceOf(context))
   const login = parseLoginToken(await context.askPassword('Paste the login line: '))
   // The line works only once, so find out first whether the result can be saved.
   await updateContexts(path, (file) => file)

@@ -2,10 +2,9 @@
 
 import { defineCommand } from '@cluster/cli'
 import { connectSession, logOut } from '@cluster/fleet-api'
-import { contextsPath } from '../choose-context.ts'
+import { contextsPath, findContext, updateContexts, withoutContext } from '@cluster/fleet-ops/internal/node'
+import { connectionSourceOf } from '../connection-source.ts'
 import type { CommandContext } from '../context.ts'
-import { updateContexts, withoutContext } from '../files/contexts-file.ts'
-import { findContext } from '../open-context.ts'
 import { createRequestLog, printDone, printErrorLines, printFailure } from '../print/messages.ts'
 
 export const command = defineCommand({
@@ -16,7 +15,9 @@ export const command = defineCommand({
   argsMax: 1,
   run: async (context: CommandContext, { args: [given] }) => {
     const { settings } = context
-    const session = findContext({ ...context, settings: { ...settings, context: given ?? settings.context } })
+    const session = findContext(
+      connectionSourceOf({ ...context, settings: { ...settings, context: given ?? settings.context } }),
+    )
     if (session === undefined)
       return printErrorLines(context, 'There is no current context: see "fleetctl context list"')
     try {
@@ -29,7 +30,7 @@ export const command = defineCommand({
         `The context is kept. To delete it anyway: fleetctl context delete ${session.name}`,
       )
     }
-    await updateContexts(contextsPath(context), (file) => withoutContext(file, session.name))
+    await updateContexts(contextsPath(connectionSourceOf(context)), (file) => withoutContext(file, session.name))
     return printDone(context, `Logged out, and deleted the context ${session.name}.`)
   },
 })

@@ -1,6 +1,6 @@
 /** `fleetctl rollback`: makes a new revision from an earlier one, and watches the update. Not in the original. */
 import { confirm, confirmationFlags, integerFlag, repeatedFlag } from '@cluster/cli'
-import { parseName, readKnownMachinesOrNone, requireApplicationName } from '@cluster/fleet-ops/internal'
+import { readKnownMachinesOrNone, requestRollback, requireApplicationName } from '@cluster/fleet-ops/internal'
 import {
   applicationCompletionArgs,
   askToChange,
@@ -35,15 +35,14 @@ export const command = defineFleetCommand({
   completionsFrom: applicationCompletionArgs,
   errorPrefix: 'Error rolling back: ',
   run: async (context, { args: [arg, ...rest], flags }) => {
-    const { fleet, signal } = context
     if (arg === undefined || rest.length > 0 || flags.to < 0)
       return printUsage(context, 'Name one application', 'rollback --to 5 shop/')
     const name = await requireApplicationName(context, arg)
     const machines = await readKnownMachinesOrNone(context)
-    const downgrade = flags.downgrade.flatMap((units) => units.split(',')).map((unit) => parseName(unit).name)
+    const downgrade = flags.downgrade.flatMap((units) => units.split(','))
     const rollBack = (options: { readonly isDryRun: true } | { readonly basedOn: number }) => {
       const request = { ...options, to: flags.to || undefined, downgrade, isForced: flags.force }
-      return askToChange(context, name, fleet.rollBackApplication(name, request, signal), flags)
+      return askToChange(context, name, requestRollback(context, name, request), flags)
     }
     const expected = await rollBack({ isDryRun: true })
     const ended = await confirm(context, flags, {

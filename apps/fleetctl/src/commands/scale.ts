@@ -1,16 +1,7 @@
 /** `fleetctl scale`: sets the number of instances of an application's template. Not in the original. */
 
 import { booleanFlag, confirm, confirmationFlags } from '@cluster/cli'
-import {
-  isTemplate,
-  pluralize,
-  readKnownMachinesOrNone,
-  requireOne,
-  resolveName,
-  unknownNameError,
-} from '@cluster/fleet-ops/internal'
-import { nearestWord } from '@cluster/prelude'
-import { parseFleetName } from '@cluster/unit-file/internal'
+import { findScalableGroup, pluralize, readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
 import {
   askToChange,
   followApplication,
@@ -39,27 +30,14 @@ export const command = defineFleetCommand({
     const { io, fleet, signal } = context
     if (arg === undefined || rest.length > 0 || !/^\d{1,4}$/.test(count))
       return printUsage(context, 'Name a template, and a count from 0 to 9999', 'scale web@ 5')
-    const applications = await fleet.listApplications(signal)
-    const owners = new Map(
-      applications.flatMap(({ name, groups }) => groups.map((group) => [group.name, name] as const)),
-    )
-    const resolved = await resolveName(context, arg, { includesTemplates: true })
-    const templates = [...owners.keys()].filter(isTemplate)
-    const isSet = resolved.kind === 'application' || resolved.kind === 'pattern'
-    if (isSet && !resolved.exists) throw await unknownNameError(context, resolved)
-    const covered = new Set(resolved.units.map((unit) => parseFleetName(unit.name)?.template))
-    const candidates = templates.filter((name) => covered.has(name))
-    const typed = isSet ? requireOne('template', arg, candidates) : resolved.name
-    const group = [typed, typed.replace(/(?=\.\w+$)/, '@')].find((name) => owners.has(name)) ?? typed
-    const name = owners.get(group)
+    const { group, application: name, near } = await findScalableGroup(context, arg)
     if (name === undefined) {
-      const near = nearestWord(typed, templates)
       const hint =
         near === undefined
           ? 'Give a template Replicas= in [X-Fleet], and deploy it with "fleetctl apply".'
           : `Did you mean ${near}?`
       if (flags.output === 'json') printResultJson(context, null, 'refused', {})
-      return printErrorLines(context, `No application has ${typed}. ${hint}`)
+      return printErrorLines(context, `No application has ${group}. ${hint}`)
     }
     const request = { group, count: Number(count), isForced: flags.force }
     const scale = (options?: { readonly isDryRun: true }) =>

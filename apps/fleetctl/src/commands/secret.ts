@@ -13,6 +13,7 @@ import {
 } from '@cluster/cli'
 import { type FleetSecrets, secretBytesMax } from '@cluster/fleet-api'
 import {
+  findGoalOfSecrets,
   formatUtcMinute,
   joinTruncated,
   machineLabel,
@@ -21,6 +22,7 @@ import {
   requireApplicationName,
   requireNames,
   runOperation,
+  startsUpdate,
   waitForReencryption,
 } from '@cluster/fleet-ops/internal'
 import { describeError } from '@cluster/prelude'
@@ -223,8 +225,8 @@ async function storeSecrets(
   if (ended !== undefined) return ended
   for (const name of names) values.set(name, await readValue(name))
   const advice = 'The value may have been stored. Run the same command again: it does nothing twice.'
-  const { plan, secrets } = await withAdvice(context, send(), advice)
-  const isRolling = plan !== undefined && (secrets.some(({ isChanged }) => isChanged) || plan.revision !== plan.basedOn)
+  const reply = await withAdvice(context, send(), advice)
+  const { plan, secrets } = reply
   if (flags.output === 'text') {
     for (const { name, version, isChanged, only } of secrets) {
       const where = only.length === 0 ? '' : `, only for machines with ${only.join(' and ')}`
@@ -235,21 +237,15 @@ async function storeSecrets(
       const note = isChanged && !isNamed ? '; no unit names it yet' : ''
       io.stdout.write(`${application}/${name}: version ${version} ${state}${where}${note}\n`)
     }
-    if (isRolling) {
+    if (plan !== undefined && startsUpdate(reply)) {
       const style = detectTextStyle(context, 'stdout', await readKnownMachinesOrNone(context))
       io.stdout.write(`${renderPlan(plan, style)}\n`)
     }
   }
-  // An unchanged value may belong to an update that is under way or has failed, so its outcome counts too.
-  if (plan !== undefined && (isRolling || (await isUnsettled(context, application))))
-    return await followApplication(context, application, { kind: 'revision', revision: plan.revision, plan }, flags)
+  const goal = await findGoalOfSecrets(context, application, reply)
+  if (goal !== undefined) return await followApplication(context, application, goal, flags)
   if (flags.output === 'json') printResultJson(context, application, 'done', { plan })
   return exitCodes.done
-}
-
-async function isUnsettled({ fleet, signal }: FleetContext, application: string): Promise<boolean> {
-  const status = await fleet.getApplication(application, signal)
-  return status !== 'no-such-application' && ['rolling', 'paused', 'halted'].includes(status.state)
 }
 
 const keyNotes: Readonly<Record<FleetSecrets['key']['state'], string | undefined>> = {

@@ -9,13 +9,14 @@ export type SecretValues = Readonly<Record<string, string | Uint8Array>>
 
 export const encodeBase64 = (bytes: Uint8Array): string => btoa(portableLatin1Codec.latin1Slice(bytes, 0, bytes.length))
 
+export const encodeSecret = (value: SecretValues[string]): string =>
+  encodeBase64(typeof value === 'string' ? new TextEncoder().encode(value) : value)
+
 /** One request for each value, because a request has room for few. */
 async function send({ fleet, signal }: OpsContext, application: string, values: SecretValues, isComparison?: true) {
   const replies = []
   for (const [name, value] of Object.entries(values)) {
-    const secrets = [
-      { name, base64: encodeBase64(typeof value === 'string' ? new TextEncoder().encode(value) : value) },
-    ]
+    const secrets = [{ name, base64: encodeSecret(value) }]
     const request = { secrets, isStaged: true, isDryRun: isComparison, isComparison }
     replies.push(...(await fleet.setSecrets(application, request, signal)).secrets)
   }

@@ -1,8 +1,34 @@
-/** Follows the event log. */
+/** Selects and follows the entries of the event log. */
 
 import { type EventQuery, isTransientError, lastTimeOf, type RecordedEvent } from '@cluster/fleet-api'
-import { systemClock } from '@cluster/prelude'
+import { ok, type Result, systemClock } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
+import { compileName, resolveName } from '../units/resolve-names.ts'
+import { findMachine } from './find-machine.ts'
+import type { MachinesById } from './machine-label.ts'
+
+/**
+ * The events that a name stands for: `subject` goes into the query, and `isMeant` filters the reply. Events outlive
+ * their subject, so a name that the cluster no longer has is asked for, too.
+ */
+export async function selectEvents(context: OpsContext, typed: string | undefined) {
+  const named = typed === undefined ? undefined : await resolveName(context, typed, { includesUnreadable: true })
+  const subject = {
+    unit: named?.kind === 'unit' || named?.kind === 'template' ? named.name : undefined,
+    application: named?.kind === 'application' ? named.name : undefined,
+  }
+  const matches = named?.kind === 'pattern' ? compileName(named) : undefined
+  const isMeant = (event: RecordedEvent): boolean =>
+    matches === undefined || (event.subjectKind === 'unit' && matches(event.subject))
+  return { named, subject, isMeant }
+}
+
+/** The ID of a machine in the event log. One that was revoked or forgotten still has events, under its full ID. */
+export function resolveLoggedMachine(text: string, machines: MachinesById): Result<string, string> {
+  if (/^[\da-f]{32}$/.test(text)) return ok(text)
+  const found = findMachine(text, machines)
+  return found.ok ? ok(found.value.id) : found
+}
 
 /** Most events that are remembered, to recognise them when fleetd lists them again. */
 const rememberedMax = 200_000

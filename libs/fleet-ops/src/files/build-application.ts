@@ -1,9 +1,17 @@
 /** Builds the revision of a directory, whether it has unit files or a Compose project. fleetctl and the SDK both do it here. */
-import { composeFileOf, isComposePath } from './compose-file.ts'
-import { type ApplicationSource, type BuiltApplication } from './application-source.ts'
-import { isDropInPath } from '@cluster/unit-file/internal'
-import { errorAt, readUnitSources, warningAt, buildRevision, type SourceProblem, type SourceTree } from '@cluster/rollout'
+
 import { err, ok, type Result } from '@cluster/prelude'
+import {
+  buildRevision,
+  errorAt,
+  readUnitSources,
+  type SourceProblem,
+  type SourceTree,
+  warningAt,
+} from '@cluster/rollout'
+import { isDropInPath } from '@cluster/unit-file/internal'
+import type { ApplicationSource, BuiltApplication } from './application-source.ts'
+import { composeFileOf, isComposePath } from './compose-file.ts'
 
 /** The Compose file that a directory, or its file `only`, stands for. Unit files take precedence. */
 export function findComposeFile(files: SourceTree, only: string | undefined): string | undefined {

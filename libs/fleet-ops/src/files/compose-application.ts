@@ -1,11 +1,17 @@
 /** Builds the revision of a Compose project, by way of Quadlet files in memory. Loaded only for such a project. */
 
-import { layerTrees } from './overlay.ts'
-import { type ApplicationSource, type BuiltApplication } from './application-source.ts'
-import { isError } from '@cluster/unit-file/internal'
-import { buildRevision, createSourceTree, type SourceEntry, type SourceProblem, type SourceTree } from '@cluster/rollout'
-import { listDirectories, err, ok, type Result } from '@cluster/prelude'
 import { type Conversion, convertProject, loadProject } from '@cluster/compose'
+import { err, listDirectories, ok, type Result } from '@cluster/prelude'
+import {
+  buildRevision,
+  createSourceTree,
+  type SourceEntry,
+  type SourceProblem,
+  type SourceTree,
+} from '@cluster/rollout'
+import { isError } from '@cluster/unit-file/internal'
+import type { ApplicationSource, BuiltApplication } from './application-source.ts'
+import { layerTrees } from './overlay.ts'
 
 /** Where the generated Quadlet files are. `apply` keeps a subdirectory on one machine, also its templates. */
 const composeSubdirectory = 'compose'

@@ -1,7 +1,8 @@
 /** Reads what the unit that writes a directory's files has found on its machine. */
-import { type OpsContext } from '../context.ts'
-import { fileWriterWarnings } from '@cluster/unit-file/internal'
+
 import { isFleetApiError } from '@cluster/fleet-api'
+import { fileWriterWarnings } from '@cluster/unit-file/internal'
+import type { OpsContext } from '../context.ts'
 
 /** The warnings of the unit's last run, such as a file that changed on both sides; none if fleetd gives no log. It throws only on abort. */
 export async function readFileWriterWarnings({ fleet, signal }: OpsContext, unit: string): Promise<readonly string[]> {

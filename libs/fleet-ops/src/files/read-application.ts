@@ -1,16 +1,24 @@
 /** Reads a directory, or a single file, as an application. `apply`, `start`, `diff`, `what-if` and `lint` all do it here. */
 
-import { type LineLocator } from './unit-argument.ts'
-import { type LocalDirectory, type UnitFileReader } from './read-unit-files.ts'
-import { createLineLocator } from './quadlet-units.ts'
-import { layerTrees } from './overlay.ts'
-import { isComposeOverride } from './compose-file.ts'
-import { buildApplication, findComposeFile } from './build-application.ts'
-import { type ApplicationSource, type BuiltApplication } from './application-source.ts'
+import type { TextFile } from '@cluster/compose'
+import { err, isPathWithin, ok, type Result } from '@cluster/prelude'
+import {
+  errorAt,
+  homeUnitOf,
+  readUnitSources,
+  type SourceProblem,
+  type SourceTree,
+  walkTree,
+  warningAt,
+} from '@cluster/rollout'
 import { directoryOf, fileNameOf } from '@cluster/unit-file/internal'
-import { errorAt, homeUnitOf, readUnitSources, walkTree, warningAt, type SourceProblem, type SourceTree } from '@cluster/rollout'
-import { isPathWithin, err, ok, type Result } from '@cluster/prelude'
-import { type TextFile } from '@cluster/compose'
+import type { ApplicationSource, BuiltApplication } from './application-source.ts'
+import { buildApplication, findComposeFile } from './build-application.ts'
+import { isComposeOverride } from './compose-file.ts'
+import { layerTrees } from './overlay.ts'
+import { createLineLocator } from './quadlet-units.ts'
+import type { LocalDirectory, UnitFileReader } from './read-unit-files.ts'
+import type { LineLocator } from './unit-argument.ts'
 
 /** The options of `readApplication`. Spread `readRevisionFacts` into them, to build for a cluster. */
 export type ReadApplicationOptions = Omit<ApplicationSource, 'files' | 'only' | 'directoryName' | 'overrides'> & {
@@ -31,7 +39,7 @@ const prefixOf = (directory: string): string => directory.replace(/\/*$/, '/').r
 
 /** Builds the revision of a path. The paths of problems start with `path`, or with that of an overlay. */
 export async function readApplication(
-  files: UnitFileReader,
+  files: Pick<UnitFileReader, 'openDirectory'>,
   path: string,
   { overlays: overlayPaths = [], ...source }: ReadApplicationOptions = {},
 ): Promise<Result<LocalApplication, readonly SourceProblem[]>> {

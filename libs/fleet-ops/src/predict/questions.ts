@@ -22,6 +22,8 @@ const usages = {
 
 type QuestionKind = keyof typeof usages
 
+export const questionKinds: readonly string[] = Object.keys(usages)
+
 /** One hypothetical change, with machines and units as an operator names them. */
 export type Question = { readonly kind: QuestionKind; readonly args: readonly string[] }
 

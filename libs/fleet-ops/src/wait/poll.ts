@@ -4,6 +4,9 @@ import { isTransientError } from '@cluster/fleet-api'
 import { systemClock } from '@cluster/prelude'
 import { isAborted, type OpsContext } from '../context.ts'
 
+/** The limit of a wait of `FleetOps`, unless the caller gives one. */
+export const defaultTimeoutMs = 300_000
+
 export type PollOptions<Event> = {
   /** Runs one round and returns whether the wait is over. `elapsedMs` reads the time since the wait began. */
   readonly attempt: (elapsedMs: () => number) => AsyncGenerator<Event, boolean>

@@ -4,7 +4,7 @@
  */
 import { revisionCauseSchema, stepWaitSchema } from '@cluster/rollout'
 import * as v from 'valibot'
-import { refusal } from './refusal.ts'
+import { type FleetRefusal, refusal } from './refusal.ts'
 import { limitedArray, limitedString, unitText } from './request-limits.ts'
 import { updateFailure as failure, unitReason } from './schema.ts'
 import { unitStatusKinds } from './unit-status.ts'
@@ -12,6 +12,7 @@ import {
   booleanParameter,
   type DecodedValue,
   isDryRun,
+  type NamedSchema,
   wireObject,
   withMessage,
   withOpenApiDescription,
@@ -177,6 +178,8 @@ const sourceChanges = v.array(
   }),
 )
 
+const refusals: NamedSchema<readonly FleetRefusal[]> = v.array(refusal)
+
 export const plan = wireObject({
   application: text,
   basedOn: withOpenApiDescription('The newest revision before the commit; 0 if there is none', count),
@@ -240,7 +243,7 @@ export const plan = wireObject({
   isPaused: flag,
   /** The commit raises the cluster version for these features, after which no machine can go back to an older release. */
   versionRaise: v.optional(v.object({ to: count, features: v.array(v.object({ name: text, title: text })) })),
-  refusals: v.array(refusal),
+  refusals,
 })
 
 /** Extension: what an `apply`, a rollback or a change of a count does to each unit, and why it is refused, if it is. */

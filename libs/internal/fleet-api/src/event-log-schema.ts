@@ -1,16 +1,28 @@
 /** The entities of the event log, an extension of fleet's API: what happened to units, applications and machines. */
 
 import * as v from 'valibot'
-import { eventFactSchema } from './event-fact.ts'
+import { type EventFact, eventFactSchema } from './event-fact.ts'
 import { machineIdSchema, optionalString, queryString } from './schema.ts'
-import { type DecodedValue, wireObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
+import {
+  type DecodedValue,
+  type NamedSchema,
+  wireObject,
+  withOpenApiDescription,
+  withWireConversion,
+  withWireName,
+} from './wire.ts'
+
+const fact: NamedSchema<EventFact> = withOpenApiDescription(
+  'What happened; programs read this, not the text',
+  eventFactSchema,
+)
 
 const recordedEvent = wireObject({
   atMs: withOpenApiDescription('When it first happened, in milliseconds since the Unix epoch', v.number()),
   subjectKind: v.picklist(['unit', 'application', 'machine', 'cluster']),
   subject: withOpenApiDescription("The name of the unit or application, the machine's ID, or leader", v.string()),
   application: withOpenApiDescription('The application that owns or last owned the unit', optionalString),
-  fact: withOpenApiDescription('What happened; programs read this, not the text', eventFactSchema),
+  fact,
   text: withOpenApiDescription('One sentence, with the reason at the time', v.string()),
   machineId: withWireName('machineID', optionalString, 'Where it happened'),
   isOnManyMachines: withWireName('manyMachines', v.optional(v.literal(true)), 'The repeats are of several machines'),

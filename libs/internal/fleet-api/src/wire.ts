@@ -11,8 +11,18 @@ export type Schema<Value = unknown> = v.GenericSchema<unknown, Value>
 
 type DeepReadonly<Value> = Value extends object ? { readonly [Key in keyof Value]: DeepReadonly<Value[Key]> } : Value
 
+/**
+ * The schema of a field whose type is read-only already, and is taken as it is. The compiler then writes the type's name
+ * into declarations, and not each member of a large union. The marker exists only in the type.
+ */
+export type NamedSchema<Value> = Schema<Value> & { readonly '~named'?: true }
+
 /** The type that a schema decodes to and encodes from. */
-export type DecodedValue<Of> = Of extends Schema ? DeepReadonly<v.InferOutput<Of>> : undefined
+export type DecodedValue<Of> = Of extends Schema
+  ? '~named' extends keyof Of
+    ? v.InferOutput<Of>
+    : DeepReadonly<v.InferOutput<Of>>
+  : undefined
 
 type Fields = Readonly<Record<string, Schema>>
 type OptionalKey<Of extends Fields> = {

@@ -16,8 +16,9 @@ import {
   withLock,
 } from '@cluster/kv'
 import { toRevision } from '@cluster/kv/internal'
-import { isClusterError, type Result, seededRandom } from '@cluster/prelude'
+import { argumentRules as is, isClusterError, type Result, seededRandom } from '@cluster/prelude'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { checkArgument } from '../errors.ts'
 import { createModelKv } from '../fakes/model-kv.ts'
 import { createManualClock } from '../manual-clock.ts'
 
@@ -58,8 +59,10 @@ export type KvContractOptions = {
   readonly supports: KvOptionalFeatures
 }
 
-/** Registers the contract's tests with vitest. */
-export function kvContract({ name, open, supports }: KvContractOptions): void {
+/** Registers the contract's tests with vitest. @throws TestingError `testing/invalid-argument` */
+export function kvContract(options: KvContractOptions): void {
+  checkArgument.members('options', options, { name: is.string, open: is.function, supports: is.object })
+  const { name, open, supports } = options
   const { remakes = true } = supports
   describe(`${name} keeps the contract of a key-value store`, () => {
     let opened: KvStoreUnderTest | undefined

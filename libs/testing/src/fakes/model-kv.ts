@@ -34,11 +34,13 @@ import {
   err,
   getOrCreate,
   type Handle,
+  argumentRules as is,
   isClusterError,
   ok,
   type Result,
   systemClock,
 } from '@cluster/prelude'
+import { booleanRule, checkArgument, timeRule } from '../errors.ts'
 import { preconditionHolds } from './precondition.ts'
 
 /** The options of `createModelKv`. All are optional. */
@@ -89,7 +91,16 @@ export type ModelKv = Kv &
 /**
  * Creates an empty store and returns a connection to it. Closing any connection stops the store's expiry timer.
  */
-export const createModelKv = (options: ModelKvOptions = {}): ModelKv => new Connection(new Store(options))
+export function createModelKv(options: ModelKvOptions = {}): ModelKv {
+  checkArgument.options('options', options, {
+    clock: is.optional(is.having('a clock, as from createManualClock', 'nowMs', 'monotonicMs', 'sleep')),
+    historyMax: is.optional(is.integer(0)),
+    logsRefreshes: is.optional(booleanRule),
+    requestTimeoutMs: is.optional(timeRule),
+    timeoutHint: is.optional(is.string),
+  })
+  return new Connection(new Store(options))
+}
 
 type Stored = {
   readonly entry: KvEntry

@@ -1,7 +1,8 @@
 /** One run of a user's state machine: clients and faults, then recovery, then a restart of all members. */
-import { describeError, type Random, seededRandom } from '@cluster/prelude'
+import { describeError, argumentRules as is, type Random, seededRandom } from '@cluster/prelude'
 import type { Codec, ProposalFailure, StateMachine } from '@cluster/replica'
 import { commandEnvelopeKind, jsonCodec } from '@cluster/replica/internal'
+import { booleanRule, checkArgument } from '../errors.ts'
 import { SimulationEnvironment } from '../sim/world.ts'
 import { createMember } from './member.ts'
 import { createReference, show } from './reference.ts'
@@ -69,19 +70,26 @@ const recoveryMsMax = 60_000
  * equal those of an instance that never failed. This finds an `apply` that is not deterministic, and a snapshot that is
  * incomplete or not taken at one moment. At the end all members restart, and must catch up.
  *
- * @throws ReplicaSimulationError if a check fails or the state machine throws; RangeError for an invalid option
+ * @throws ReplicaSimulationError if a check fails or the state machine throws; TestingError `testing/invalid-argument`
  */
 export async function simulateReplica<Command, Outcome, Machine>(
   options: ReplicaSimulationOptions<Command, Outcome, Machine>,
 ): Promise<ReplicaSimulation<Command, Outcome, Machine>> {
+  checkArgument.options('options', options, {
+    seed: { expected: 'a whole number', test: Number.isSafeInteger },
+    createMachine: is.function,
+    nextCommand: is.function,
+    check: is.optional(is.function),
+    stateOf: is.optional(is.function),
+    codec: is.optional(is.having('an object with encode and decode', 'encode', 'decode')),
+    members: is.optional(is.integer(1, 9)),
+    durationMs: is.optional(is.integer(1)),
+    faults: is.optional(is.arrayOf(is.oneOf(allFaults))),
+    retries: is.optional(booleanRule),
+  })
   const { seed, createMachine, nextCommand, check, stateOf, ...rest } = options
-  const { members: count = 3, durationMs = 20_000, faults = allFaults, retries, codec: given, ...unknown } = rest
+  const { members: count = 3, durationMs = 20_000, faults = allFaults, retries, codec: given } = rest
   const codec: Codec<Command> = given ?? jsonCodec
-  expectOption(Object.keys(unknown).length === 0, `${Object.keys(unknown)[0]} is no option`)
-  expectOption(Number.isSafeInteger(seed), `seed is ${seed}, expected an integer`)
-  expectOption(Number.isInteger(count) && count >= 1 && count <= 9, `members is ${count}, expected 1 to 9`)
-  expectOption(Number.isFinite(durationMs) && durationMs > 0, `durationMs is ${durationMs}, expected more than 0`)
-  for (const fault of faults) expectOption(allFaults.includes(fault), `${fault} is none of ${allFaults.join(', ')}`)
 
   const world = new SimulationEnvironment(seed, {
     snapshotEvery: 5 + (Math.abs(seed) % 30),
@@ -201,7 +209,3 @@ export async function simulateReplica<Command, Outcome, Machine>(
 
 /** Lets all pending promises settle, without giving real timers a turn. */
 const drainMicrotasks = (): Promise<void> => new Promise((resolve) => process.nextTick(resolve))
-
-function expectOption(isValid: boolean, problem: string): void {
-  if (!isValid) throw new RangeError(`simulateReplica: ${problem}`)
-}

@@ -366,7 +366,7 @@ export const accessBugs: readonly PlantedBug[] = [
     name: 'contexts-file-mode',
     about: 'Every user can read the file of contexts.',
     promise: ['docs/security.md', '[^login-file]'],
-    file: 'apps/fleetctl/src/files/contexts-file.ts',
+    file: 'libs/fleet-ops/src/node/contexts-file.ts',
     find: 'mode: 0o600',
     replace: 'mode: 0o644',
     test: ['apps/fleetctl/test/login.test.ts', 'sets up a computer from one line'],

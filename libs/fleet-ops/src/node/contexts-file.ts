@@ -6,7 +6,7 @@ import type { FleetSession } from '@cluster/fleet-api'
 import { ensureDirectory, withDirectoryLock, writeFileAtomic } from '@cluster/fs'
 import { systemErrorCode } from '@cluster/http'
 import * as v from 'valibot'
-import { FleetctlError, settingsError } from '../print/messages.ts'
+import { type ConnectionSource, contextsPath, localContextName, settingsError } from './connection-settings.ts'
 
 /** A login to one cluster, under a name. */
 export type NamedContext = FleetSession & { readonly name: string }
@@ -32,14 +32,14 @@ const fileSchema = v.object({
   ),
 })
 
-/** Reads the file; a missing one has no contexts. @throws FleetctlError, which never quotes the content */
+/** Reads the file; a missing one has no contexts. @throws FleetOpsError, which never quotes the content */
 export function readContexts(path: string): Contexts {
   let text: string
   try {
     text = readFileSync(path, 'utf8')
   } catch (cause) {
     if (systemErrorCode(cause) === 'ENOENT') return { contexts: [] }
-    throw new FleetctlError('fleetctl/invalid-settings', `${path} cannot be read`, { cause, hint: 'check its owner' })
+    throw settingsError(`${path} cannot be read`, 'check its owner', cause)
   }
   const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), fileSchema), text)
   if (parsed.success) return parsed.output
@@ -57,7 +57,7 @@ export const isExposed = (path: string): boolean =>
 /**
  * Replaces the file atomically. A lock keeps concurrent commands from undoing each other's changes.
  *
- * @throws FleetctlError, or the error of `change`; the file is then unchanged
+ * @throws FleetOpsError, or the error of `change`; the file is then unchanged
  */
 export async function updateContexts(path: string, change: (before: Contexts) => Contexts): Promise<void> {
   try {
@@ -71,15 +71,22 @@ export async function updateContexts(path: string, change: (before: Contexts) =>
   } catch (cause) {
     if (!/^E[A-Z]+$/.test(systemErrorCode(cause) ?? '')) throw cause
     const hint = 'check the owner of the directory and the free space, or set XDG_CONFIG_HOME to another directory'
-    throw new FleetctlError('fleetctl/invalid-settings', `${path} cannot be written`, { cause, hint })
+    throw settingsError(`${path} cannot be written`, hint, cause)
   }
 }
 
-/** The context with this name. @throws FleetctlError if there is none */
+/** The context with this name. @throws FleetOpsError if there is none */
 export function requireContext({ contexts }: Contexts, name: string): NamedContext {
   const found = contexts.find((context) => context.name === name)
   if (found !== undefined) return found
   throw settingsError(`there is no context ${JSON.stringify(name)}`, 'see "fleetctl context list"')
+}
+
+/** The context that the settings name, or else the current one. @throws FleetOpsError */
+export function findContext(source: ConnectionSource): NamedContext | undefined {
+  const file = readContexts(contextsPath(source))
+  const name = source.settings.context || file.current
+  return name === undefined || name === localContextName ? undefined : requireContext(file, name)
 }
 
 /** Removes a context. If it was the current one, no other takes its place: that would address another cluster. */
