@@ -42,8 +42,10 @@ export type Peer = {
 
 /** A `TLSSocket`, or a `Socket` such as `request.socket`, whose type does not say that it is one. */
 export type PeerSocket = {
+  /** Tells a socket from a request. It is not called. */
   readonly address: () => unknown
   readonly authorized?: boolean
+  /** The peer's certificate, with its DER in `raw`. Only a `TLSSocket` has this method. */
   readonly getPeerCertificate?: () => { readonly raw?: Uint8Array } | null
 }
 

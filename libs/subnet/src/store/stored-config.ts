@@ -24,7 +24,8 @@ export async function readOrCreateConfig(
     // flannel skips the first subnet, whose first address its tunnel devices use. The backend alloc has no device.
     const fields = { Network: formatNet4(wanted), SubnetMin: formatIp4(wanted.ip), Backend: { Type: 'alloc' } }
     const subject = subnetLength === undefined ? `network ${network}` : `subnetLength ${subnetLength} in ${network}`
-    const config = parseConfig(JSON.stringify({ ...fields, SubnetLen: subnetLength }), subject)
+    const hint = 'subnetLength must be at most 30, and at least the length of the network plus 2'
+    const config = parseConfig(JSON.stringify({ ...fields, SubnetLen: subnetLength }), subject, hint)
     // The length is always written, because flannel's releases have different defaults.
     const text = JSON.stringify({ ...fields, SubnetLen: config.subnetLength })
     const put = await kv.put(keyspace.config, text, { onlyIf: { kind: 'absent' }, signal })
@@ -39,9 +40,9 @@ export async function readOrCreateConfig(
   throw new SubnetError('subnet/config-mismatch', message, { hint })
 }
 
-function parseConfig(text: string, subject: string): NetworkConfig {
+function parseConfig(text: string, subject: string, hint?: string): NetworkConfig {
   const parsed = parseNetworkConfig(text)
-  if (!parsed.ok) throw badNetwork(`${subject}: ${parsed.error.message}`, parsed.error.hint)
+  if (!parsed.ok) throw badNetwork(`${subject}: ${parsed.error.message}`, hint ?? parsed.error.hint)
   const { config } = parsed.value
   if (config.enableIpv4 && config.ipv6 === undefined) return config
   throw badNetwork(`${subject}: only IPv4 networks are supported`, 'remove EnableIPv4 and EnableIPv6')
