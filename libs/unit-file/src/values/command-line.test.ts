@@ -1,4 +1,5 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: texts that look like variables
+
 import { hostileWord, recorderNames } from '@cluster/testing/support/literal-words'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
@@ -9,6 +10,7 @@ import { parseUnitFile, renderUnitFile } from '../syntax/source.ts'
 import { renderOptions } from '../syntax/unit-option.ts'
 import { evaluateUnit } from '../systemd/evaluate-unit.ts'
 import { renderCommandLine } from './command-line.ts'
+import { findContainerRunCommands } from './container-run.ts'
 import { expandCommandArguments } from './exec-environment.ts'
 import { escapeLiteralValue } from './literal-value.ts'
 
@@ -110,4 +112,16 @@ it.each([
   expect(() => renderCommandLine(words)).toThrow(
     expect.objectContaining({ code: 'unit-file/bad-value', message: expect.stringContaining(message) }),
   )
+})
+
+it('no container is found in arguments that are data', () => {
+  const word = fc.oneof(hostileWord, fc.constantFrom('docker', 'run', 'docker.io', 'docker run nginx'))
+  fc.assert(
+    fc.property(fc.array(word), (words) => {
+      expect(findContainerRunCommands(renderCommandLine(['/opt/docker-notes', ...words]))).toEqual([])
+    }),
+    { numRuns: 2000 },
+  )
+  const nested = renderCommandLine(['docker', 'run', 'docker', 'docker', 'run', 'nginx'])
+  expect(findContainerRunCommands(nested).map(({ image }) => image)).toEqual(['docker'])
 })

@@ -8,7 +8,7 @@ import { UnitFileError } from '../errors.ts'
 import { fileSetsDirectory, secretSetsDirectory } from '../fleet/settings.ts'
 import { escapeSpecifiers } from '../names/specifiers.ts'
 import { hexEscapeBytes, quoteWord } from '../syntax/words.ts'
-import { isContainerClient, mayRunContainers } from './container-run.ts'
+import { isContainerClient, markClientsAsData, mayRunContainers } from './container-run.ts'
 import { escapeVariables } from './exec-environment.ts'
 import { programProblem } from './exec-line.ts'
 
@@ -93,5 +93,5 @@ const wrappers = /(?:^|\/)(?:env|sudo|runuser|setpriv|nice|ionice|chrt|taskset|f
 function hideContainerClients(quoted: string, word: string, following: readonly string[]): string {
   const hasVerb = (text: string): boolean => /(?:^|[\s\\])(?:run|create|start)(?:$|[\s\\"])/.test(text)
   if (!mayRunContainers(word) || !(hasVerb(word) || following.some(hasVerb))) return quoted
-  return quoted.replace(/(?:(?<=docke)r|(?<=podma)n|(?<=nerdct)l)(?=$|[\s\\"])/g, hexEscapeBytes)
+  return markClientsAsData(quoted)
 }

@@ -1,5 +1,5 @@
 /** Recognizes `docker run` and the equivalents of other container clients in a unit's commands. */
-import { relaxedEscapeWordSyntax, wordsUntilError } from '../syntax/words.ts'
+import { hexEscapeBytes, relaxedEscapeWordSyntax, wordsUntilError } from '../syntax/words.ts'
 
 /** A container that a command starts. */
 export type ContainerRunCommand = {
@@ -17,6 +17,12 @@ export const isContainerClient = (program: string): boolean => /^(?:\S*\/)?(?:do
 
 /** A cheap test before a parse: whether a unit file or a command may run a container. */
 export const mayRunContainers = (source: string): boolean => /docker|podman|nerdctl/.test(source)
+
+/** Marks the names of clients in a quoted word as data, with a C escape for the last letter. No container is found there. */
+export const markClientsAsData = (quoted: string): string =>
+  quoted.replace(/(?:(?<=docke)r|(?<=podma)n|(?<=nerdct)l)(?=$|[\s\\"])/g, hexEscapeBytes)
+
+const clientAsData = /docke\\x72|podma\\x6e|nerdct\\x6c/g
 
 const flagsWithoutValue =
   /^--?(?:rm|detach|interactive|tty|init|privileged|read-only|no-healthcheck|sig-proxy|replace|quiet|oom-kill-disable|publish-all|tls-verify|rmi|rootfs|env-host|http-proxy|no-hosts|no-hostname|passwd|read-only-tmpfs|unsetenv-all|disable-content-trust|use-api-socket)$|^-[ditPq]+$/
@@ -44,7 +50,10 @@ export function findContainerRunCommands(
   // Every fleetd asks this for every unit, and most have no container.
   if (!mayRunContainers(value)) return []
   const { words } = wordsUntilError(value, relaxedEscapeWordSyntax)
+  const withoutData = value.replace(clientAsData, 'data')
+  const unmarked = withoutData === value ? words : wordsUntilError(withoutData, relaxedEscapeWordSyntax).words
   return words.flatMap((word, index) => {
+    if (word !== unmarked[index]) return []
     if (/\s/.test(word)) return word === value ? [] : findContainerRunCommands(word, verbs)
     const client = word.replace(/^[-@:+!]*/, '')
     if (!isContainerClient(client)) return []
