@@ -39,9 +39,9 @@ describe('a unit', () => {
     })
   })
 
-  it('that asks for an unprivileged user never runs as root', () => {
+  it('gets its User= from root, and a warning for DynamicUser=', () => {
     const asRoot = (line: string) => checkUnitOptionSupport('a.service', `[Service]\n${line}\n`, root)
-    expect(asRoot('DynamicUser=yes').refusals).toEqual([expect.stringContaining('would run as root')])
+    expect(asRoot('DynamicUser=yes')).toEqual({ refusals: [], ignoredKeys: ['DynamicUser'] })
     expect(asRoot('User=other')).toEqual({ refusals: [], ignoredKeys: [] })
   })
 })

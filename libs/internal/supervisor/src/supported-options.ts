@@ -24,14 +24,6 @@ const accountRule =
   (value, { isRoot, isOwn }) =>
     isRoot || isOwn(key, value) ? 'supported' : 'ignored'
 
-/** The supervisor allocates no users, and must not give root to a unit that has asked for an unprivileged user. */
-const dynamicUserRule: Rule = (value, { isRoot }) => {
-  if (parseBoolean(value) !== true) return 'supported'
-  return isRoot
-    ? { remedy: 'the unit would run as root; run the cluster without root, or write User= instead' }
-    : 'ignored'
-}
-
 /** A key without a row is refused, because the unit would do something else without it. */
 const table: readonly (readonly [sections: string, keys: string, rule: Rule])[] = [
   [
@@ -84,7 +76,7 @@ const table: readonly (readonly [sections: string, keys: string, rule: Rule])[] 
   ],
   ['Service', 'User', accountRule('User')],
   ['Service', 'Group', accountRule('Group')],
-  ['Service', 'DynamicUser', dynamicUserRule],
+  ['Service', 'DynamicUser', (value) => (parseBoolean(value) ? 'ignored' : 'supported')],
   // There are no control groups, and Node.js cannot set the limits of a child.
   [
     'Service Slice',

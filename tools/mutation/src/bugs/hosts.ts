@@ -58,12 +58,12 @@ export const hostBugs: readonly PlantedBug[] = [
   },
   {
     name: 'dynamic-user-is-root',
-    about: 'A supervisor that runs as root ignores DynamicUser=.',
+    about: 'A supervisor ignores DynamicUser= without a warning.',
     promise: ['docs/security.md', '[^supervisor-root]'],
     file: 'libs/internal/supervisor/src/supported-options.ts',
-    find: "if (parseBoolean(value) !== true) return 'supported'",
-    replace: "if (parseBoolean(value) !== true || isRoot) return 'supported'",
-    test: ['libs/internal/supervisor/src/supported-options.test.ts', 'never runs as root'],
+    find: "(parseBoolean(value) ? 'ignored' : 'supported')",
+    replace: "(parseBoolean(value) ? 'supported' : 'supported')",
+    test: ['libs/internal/supervisor/src/supported-options.test.ts', 'a warning for DynamicUser='],
   },
   {
     name: 'check-drops-exec-paths',
