@@ -7,7 +7,7 @@ import * as v from 'valibot'
 import { type FleetRefusal, refusal } from './refusal.ts'
 import { limitedArray, limitedString, unitText } from './request-limits.ts'
 import { updateFailure as failure, unitReason } from './schema.ts'
-import { unitStatusKinds } from './unit-status.ts'
+import { unitStatusKinds } from './status-meanings.ts'
 import {
   booleanParameter,
   type DecodedValue,

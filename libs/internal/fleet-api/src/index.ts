@@ -115,7 +115,7 @@ export {
 export type { FleetSecrets } from './secret-routes.ts'
 export { renderError, renderServerSentEvent } from './server-codec.ts'
 export { type ConnectSessionOptions, connectSession, type FleetSession, isSameCluster } from './session.ts'
-export { reasonMeanings, statusMeanings } from './status-meanings.ts'
+export { reasonMeanings, statusMeanings, type UnitStatusKind, unitStatusKinds } from './status-meanings.ts'
 export type { FleetTransport } from './transport.ts'
 export {
   describeUnitStatus,
@@ -126,8 +126,6 @@ export {
   statusWithoutRun,
   type UnitStatus,
   type UnitStatusInput,
-  type UnitStatusKind,
-  unitStatusKinds,
   unitStatusOf,
 } from './unit-status.ts'
 export { type FleetUsage, usageMachinesMax } from './usage-routes.ts'

@@ -3,7 +3,6 @@
  * are exhaustive, so a new reason or kind does not compile until it has a row. Pure.
  */
 import type { UnitFailureKind } from '@cluster/unit-file/internal'
-import type { UnitStatusKind } from './unit-status.ts'
 
 type ReasonMeaning = {
   /** The status of a unit with this reason. Absent if the reason does not decide the status. */
@@ -87,6 +86,41 @@ export const reasonMeanings: Readonly<Record<UnitFailureKind, ReasonMeaning>> = 
   unreadable: failure,
   unknown: failure,
 }
+
+/** All kinds of status, worst first. */
+export const unitStatusKinds = [
+  'unreadable',
+  'failed',
+  'restarting',
+  /** Active, and its health check fails. */
+  'not-ready',
+  'stopped',
+  /** Active on a machine that should not have it, so it may run twice. */
+  'stray',
+  /** The machine has another unit file than the registry. */
+  'outdated',
+  'not-loaded',
+  /** The machine's reports are stale. */
+  'unknown',
+  'stopping',
+  'starting',
+  'pulling',
+  /** For a machine, or for another unit. */
+  'waiting',
+  /** Active with the current unit file: a service runs, a timer waits, a socket listens, or a oneshot is at work. */
+  'running',
+  /** A oneshot has succeeded, or a service has exited successfully and its timer or socket will start it again. */
+  'finished',
+  /** A condition of a oneshot or a global unit is not met. Any other unit that systemd skips is `failed`. */
+  'skipped',
+  /** Loaded, and not meant to be started by fleet. */
+  'loaded',
+  /** Not wanted on any machine. Templates are inactive. */
+  'inactive',
+] as const
+
+/** The one-word summary of a unit's status, by which `fleetctl status` counts units. */
+export type UnitStatusKind = (typeof unitStatusKinds)[number]
 
 type StatusMeaning = {
   /** The unit needs no attention. */

@@ -4,42 +4,7 @@
  */
 import { describeUnit, mayBeSkipped } from '@cluster/unit-file/internal'
 import type { FleetUnit, FleetUnitState, UnitFailureReason } from './schema.ts'
-import { reasonMeanings, statusMeanings } from './status-meanings.ts'
-
-/** All kinds of status, worst first. */
-export const unitStatusKinds = [
-  'unreadable',
-  'failed',
-  'restarting',
-  /** Active, and its health check fails. */
-  'not-ready',
-  'stopped',
-  /** Active on a machine that should not have it, so it may run twice. */
-  'stray',
-  /** The machine has another unit file than the registry. */
-  'outdated',
-  'not-loaded',
-  /** The machine's reports are stale. */
-  'unknown',
-  'stopping',
-  'starting',
-  'pulling',
-  /** For a machine, or for another unit. */
-  'waiting',
-  /** Active with the current unit file: a service runs, a timer waits, a socket listens, or a oneshot is at work. */
-  'running',
-  /** A oneshot has succeeded, or a service has exited successfully and its timer or socket will start it again. */
-  'finished',
-  /** A condition of a oneshot or a global unit is not met. Any other unit that systemd skips is `failed`. */
-  'skipped',
-  /** Loaded, and not meant to be started by fleet. */
-  'loaded',
-  /** Not wanted on any machine. Templates are inactive. */
-  'inactive',
-] as const
-
-/** The one-word summary of a unit's status, by which `fleetctl status` counts units. */
-export type UnitStatusKind = (typeof unitStatusKinds)[number]
+import { reasonMeanings, statusMeanings, type UnitStatusKind } from './status-meanings.ts'
 
 /** The status of a unit on one machine, or of a unit that is on none. */
 export type UnitStatus = {

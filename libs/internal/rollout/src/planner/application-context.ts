@@ -7,7 +7,6 @@ import {
 } from '../application.ts'
 import type { StepCause } from '../facts/cause.ts'
 import type { Revision } from '../revision.ts'
-import type { GroupSpecs } from './group-progress.ts'
 import { type GroupSpec, type ParsedRevision, parseRevision } from './parsed-revision.ts'
 import type { Round } from './round.ts'
 import { needsStep, settingsOf } from './unit-text.ts'
@@ -48,6 +47,16 @@ export type ApplicationContext = {
   readonly isRollback: boolean
   /** The cause of its steps. */
   readonly cause: StepCause
+}
+
+/** One group in the revisions that matter. */
+export type GroupSpecs = {
+  readonly name: string
+  /** What the instances are updated to. Absent while they keep what they have. */
+  readonly goal: GroupSpec | undefined
+  readonly good: GroupSpec | undefined
+  /** The group in the failed revision, while the instances keep what they have. */
+  readonly failed?: GroupSpec | undefined
 }
 
 /** The records whose content `planApplication` needs: the newest and the good one. */

@@ -2,7 +2,7 @@
 import { hasMetadata, hasRequiredLabels } from '@cluster/scheduler/internal'
 import { readFleetSettings } from '@cluster/unit-file/internal'
 import { automaticRollbackTarget } from '../application.ts'
-import type { ApplicationContext } from './application-context.ts'
+import type { ApplicationContext, GroupSpecs } from './application-context.ts'
 import { crashesOf } from './crashes.ts'
 import {
   hasPassed,
@@ -18,16 +18,6 @@ import type { GroupSpec } from './parsed-revision.ts'
 import { type WaitRule, waitByPhase } from './phases.ts'
 import type { Round } from './round.ts'
 import { isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
-
-/** One group in the revisions that matter. */
-export type GroupSpecs = {
-  readonly name: string
-  /** What the instances are updated to. Absent while they keep what they have. */
-  readonly goal: GroupSpec | undefined
-  readonly good: GroupSpec | undefined
-  /** The group in the failed revision, while the instances keep what they have. */
-  readonly failed?: GroupSpec | undefined
-}
 
 /** The units that a group is to have. */
 export const instanceNamesOf = ({ goal, good, failed }: GroupSpecs): readonly string[] =>

@@ -79,12 +79,14 @@ export function planGroup(round: Round, group: string, jobWait?: JobWait): Decis
 /** The instances that are in a step, each with its step. */
 type Going = ReadonlyMap<Instance, Step>
 
+type InstanceInStep = StepInProgress & { readonly instance: Instance }
+
 /** Plans the steps of a group. */
 export function planSteps(round: Round, group: string, demands: GroupDemands): Decision & Pick<SparesPlan, 'spares'> {
   const { instances, surplus } = demands
   const all = [...instances, ...surplus]
   const before = round.cluster.steps(group)
-  const inProgress = (instance: Instance, step: Step): StepInProgress => {
+  const inProgress = (instance: Instance, step: Step): InstanceInStep => {
     const goal = demands.goalOf(instance) ?? requestedText(round, instance.unit.name)
     return { round, instance, step, goal }
   }
@@ -162,7 +164,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
 }
 
 /** A step ends when its instance has passed or is failing, and when its action is no longer wanted or possible. */
-function isOver(inProgress: StepInProgress): boolean {
+function isOver(inProgress: InstanceInStep): boolean {
   const { round, instance, step } = inProgress
   const kind = stepKinds[step.kind]
   if (isStepHalted(round, instance) || wouldEndJob(inProgress)) return true

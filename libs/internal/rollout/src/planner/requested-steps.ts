@@ -8,6 +8,7 @@ import type { Candidate } from './admission.ts'
 import type { Instance } from './instances.ts'
 import { isRegistered, type StoredUnit } from './observation.ts'
 import type { Round, Write } from './round.ts'
+import { cannotMove } from './step-kinds.ts'
 
 /** A step that restarts an instance where it is. */
 export const restartStep = (
@@ -22,10 +23,6 @@ export const restartStep = (
   order,
   cause,
 })
-
-/** Whether a move is impossible for good, and not only because machines have not registered again yet. */
-export const cannotMove = ({ cluster }: Round, { unit, to, avoid }: Pick<Step, 'unit' | 'to' | 'avoid'>): boolean =>
-  !cluster.canMove(unit, { to, avoid }) && !cluster.isAnyMachineMissing()
 
 /** Whether no machine can run a unit, and not only because machines have not registered again yet. */
 export const fitsNowhere = ({ cluster }: Round, unit: StoredUnit): boolean =>

@@ -1,14 +1,15 @@
 /** What each kind of step does. The action of a step follows from the stored step, so any leader can finish it. */
 import type { Step } from '../steps.ts'
-import type { Instance } from './instances.ts'
-import type { Run, UnitText } from './observation.ts'
-import { cannotMove } from './requested-steps.ts'
+import type { Run, StoredUnit, UnitText } from './observation.ts'
 import type { Round, Write } from './round.ts'
+
+/** The part of an instance that a step acts on. `hash`: the text that the registry gives the instance. */
+type Placed = { readonly unit: StoredUnit; readonly machine: string | undefined; readonly hash: string }
 
 /** An instance in its step. `goal`: the text that the instance is being updated to, if any. */
 export type StepInProgress = {
   readonly round: Round
-  readonly instance: Instance
+  readonly instance: Placed & { readonly run: Run | undefined }
   readonly step: Step
   readonly goal: UnitText | undefined
 }
@@ -25,9 +26,9 @@ type StepKind = {
   /** Whether a pending step is no longer wanted, or no longer possible. */
   readonly isAbandoned: (inProgress: StepInProgress) => boolean
   /** Whether the step has reached the agent, so that the run is no longer the one from before the step. */
-  readonly isResult: (step: Step, instance: Pick<Instance, 'unit' | 'machine' | 'hash'>, run: Run) => boolean
+  readonly isResult: (step: Step, instance: Placed, run: Run) => boolean
   /** Whether the step `next` may replace this one before it is over. */
-  readonly givesWayTo: (next: Step, step: Step, instance: Instance) => boolean
+  readonly givesWayTo: (next: Step, step: Step, instance: Placed) => boolean
 }
 
 const update: StepKind = {
@@ -90,12 +91,16 @@ const transfer: StepKind = {
 
 export const stepKinds: Readonly<Record<Step['kind'], StepKind>> = { update, restart, move, transfer }
 
+/** Whether a move is impossible for good, and not only because machines have not registered again yet. */
+export const cannotMove = ({ cluster }: Round, { unit, to, avoid }: Pick<Step, 'unit' | 'to' | 'avoid'>): boolean =>
+  !cluster.canMove(unit, { to, avoid }) && !cluster.isAnyMachineMissing()
+
 /** Whether the newest order of a unit is this order or a later one. IDs rise with each order. */
 export const hasTakenOrder = (newest: string | undefined, order: string | undefined): boolean =>
   order !== undefined && (newest ?? '') >= order
 
 /** The write that gives one instance a text. */
-export function giveText({ cluster }: Round, { unit, machine }: Instance, after: UnitText): Write {
+export function giveText({ cluster }: Round, { unit, machine }: Placed, after: UnitText): Write {
   const machineTexts = cluster.machineTexts(unit.name)
   if (!unit.requirements.global || machine === undefined)
     return { kind: 'text', unit: unit.name, before: unit.hash, after }
