@@ -8,6 +8,7 @@ import { type ClusterSettings, entryBytesMaxForSegment, proposalTimeoutMsFor } f
 import { WalError } from '@cluster/wal'
 import { smallSegmentBytes } from './defaults.ts'
 import { createEmbeddedKv } from './embedded.ts'
+import { KvServerError } from './errors.ts'
 import { createNamedMembers, type StoreMember, toServerSettings } from './named-members.ts'
 import type { Replica } from './replica/replica.ts'
 import { resetClock } from './replica/reset-clock.ts'
@@ -185,13 +186,13 @@ async function startMember(options: OpenStoreOptions, cluster: ClusterSettings |
   const starting = openServer({
     ...serverOptions,
     signal: closing.signal,
-    onFatal: fail,
+    onFatal: (error) => fail(withOwnHint(error)),
     onRecovered: (replica) => {
       createNamedMembers(replica, cluster).checkDirectory(options.dir)
       const count = replica.members.length || Object.keys(cluster?.members ?? {}).length
       if (count > 1 || cluster?.joins !== undefined) onWaitForOthers(replica)
     },
-  })
+  }).catch((error: Error) => Promise.reject(withOwnHint(error)))
   starting.catch(fail)
   try {
     const replica = await Promise.race([waitsForOthers, starting.then((server) => server.replica)])
@@ -201,8 +202,6 @@ async function startMember(options: OpenStoreOptions, cluster: ClusterSettings |
     }
     isOpen = true
     return { replica, starting, closing, failure: () => failure }
-  } catch (error) {
-    throw withSharingHint(error)
   } finally {
     unlink()
   }
@@ -220,7 +219,13 @@ function toServerOptions(options: OpenStoreOptions, cluster: ClusterSettings | u
   }
 }
 
-function withSharingHint(error: unknown): unknown {
+/** Replaces the hints that are written for the operators of kvd. */
+function withOwnHint(error: Error): Error {
+  if (isClusterError(error, 'kv-server/lost-log')) {
+    const hint =
+      'open it with its latest directory; if that is lost, call removeMember on another member, and add a member with a new ID'
+    return new KvServerError('kv-server/lost-log', error.message, { hint, cause: error.cause })
+  }
   if (!isClusterError(error, 'wal/in-use')) return error
   const hint = `to share the store, let that process open it with “serve”, and connect here with @cluster/kv-client. Otherwise ${error.hint ?? ''}`
   return new WalError('wal/in-use', error.message, { hint, cause: error.cause })

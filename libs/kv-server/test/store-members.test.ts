@@ -111,9 +111,23 @@ it('a member that comes back with an empty directory fails, and says why', async
   await rm(stores.dirOf(id), { recursive: true })
   const fatal: unknown[] = []
   const empty = await stores.open(id, { onFatal: (error) => void fatal.push(error) })
-  const cause = { code: 'kv-server/lost-log' }
+  const cause = { code: 'kv-server/lost-log', hint: expect.stringContaining('removeMember') }
   await expect(empty.get('/key')).rejects.toMatchObject({ code: 'kv/unavailable', cause })
   expect(fatal).toMatchObject([cause])
+})
+
+it('members that all get new URLs find each other, and list those', async () => {
+  await using stores = await prepareStores()
+  const all = Object.values(await stores.openAll())
+  await all[0]?.put('/key', 'kept')
+  await Promise.all(all.map((store) => store.close()))
+  const ids = ['a', 'b', 'c']
+  const moved = ids.map((id) => ({ id, url: `http://127.0.0.1:${stores.links.listenOf(id).port}` }))
+  const members = Object.fromEntries(moved.map(({ id, url }) => [id, url]))
+  await stores.links[Symbol.asyncDispose]()
+  const again = await Promise.all(ids.map((id) => stores.open(id, { members })))
+  for (const store of again) expect(await store.get('/key')).toMatchObject({ value: 'kept' })
+  expect(await again[0]?.listMembers()).toEqual(moved)
 })
 
 it('a port that is in use fails openStore, and leaves the directory free', async () => {
