@@ -59,7 +59,8 @@ const layerRules = Object.entries(forbiddenLayers).map(([from, to]) => ({
   name: `${from}-imports-down`,
   comment: `${from} may import its own layer and those below it, never ${to.join(', ')}`,
   severity: 'error',
-  from: { path: `^(${[...foldersOf(from), '-'].join('|')})/` },
+  // A README's example is a user's program, which may combine any public packages.
+  from: { path: `^(${[...foldersOf(from), '-'].join('|')})/`, pathNot: '/test/readme[^/]*-example\\.ts$' },
   // $1 is the importing package's own folder: an app may import itself, not another app.
   to: { path: `^(${[...foldersOf(...to), '-'].join('|')})/`, pathNot: '^$1/' },
 }))

@@ -4,7 +4,6 @@
  * @packageDocumentation
  */
 
-export type { EtcdApi } from '@cluster/etcd-api'
 export type { ListenAddress, PeerTls, ServerTls } from '@cluster/http'
 export {
   type Conflict,
@@ -25,6 +24,6 @@ export type { Logger, Meter, Result } from '@cluster/prelude'
 export type { ElectionTiming, SnapshotLimits } from '@cluster/replica/internal'
 export { isStoreError, type KvServerErrorCode, type StoreError } from './errors.ts'
 export type { StoreMember } from './named-members.ts'
-export { type EmbeddedKv, type EmbeddedStore, openStore, type StoreStatus } from './open-store.ts'
+export { type EmbeddedKv, type EmbeddedStore, type EtcdApi, openStore, type StoreStatus } from './open-store.ts'
 export type { OpenStoreOptions } from './store-options.ts'
 export type { AutoCompaction } from './v3/auto-compaction.ts'

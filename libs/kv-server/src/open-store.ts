@@ -15,6 +15,8 @@ import { resetClock } from './replica/reset-clock.ts'
 import { openServer, type Server, type ServerOptions } from './server.ts'
 import { flag, type OpenStoreOptions, parseStoreOptions } from './store-options.ts'
 
+export type { EtcdApi }
+
 /** A `Kv` in this process, whose `watch` needs neither a revision nor a signal. */
 export interface EmbeddedKv extends Kv {
   /**
