@@ -2,6 +2,7 @@
 /** Words that systemd or a cluster might change, and a program that records the words that it receives. */
 import { renderCommandLine } from '@cluster/unit-file'
 import fc from 'fast-check'
+import { firstSeed } from './sample-size.ts'
 
 /** The syntax of unit files, of command lines, of shells, and of the edits that a cluster makes to a unit. */
 export const fragments: readonly string[] = [
@@ -26,7 +27,9 @@ export const recorderScript = (output: string): string => `#!/bin/sh\nprintf '%s
 /** Commands that call the recorders in `folder`: one with every fragment, and `count` random ones. */
 export function sampleCommands(folder: string, count: number): readonly (readonly string[])[] {
   const command = fc.tuple(fc.constantFrom(...recorderNames), fc.array(hostileWord, { maxLength: 12, size: 'max' }))
-  const random = fc.sample(command, count).map(([name, words]) => [`${folder}/${name}`, ...words])
+  const random = fc
+    .sample(command, { numRuns: count, seed: firstSeed })
+    .map(([name, words]) => [`${folder}/${name}`, ...words])
   return [[`${folder}/record`, ...fragments], ...random]
 }
 
