@@ -22,6 +22,6 @@ export {
 export { createLintContext, type FoundLintFiles, findLintFiles, writeLintFile } from './node/lint-files.ts'
 export { createFileReader, unitFileBytesMax } from './node/local-files.ts'
 export { openConnection, readClientTlsFiles } from './node/open-connection.ts'
-export { type SavedImage, type SaveImageRequest, saveImage } from './node/save-image.ts'
+export { saveImage } from './node/save-image.ts'
 export { openDirectory } from './node/source-tree.ts'
 export { writeTree } from './node/write-tree.ts'

@@ -147,7 +147,7 @@ export { type LocalApplication, type ReadApplicationOptions, readApplication } f
 export { createMemoryFileReader, expandFileGlobs, readUnitFiles, type UnitFileReader } from './files/read-unit-files.ts'
 export { type FileReadResult, isTemplate, parseUnitArguments } from './files/unit-argument.ts'
 export { chooseUnitSource, formatFileLine, storedUnitSource } from './files/unit-source.ts'
-export type { FleetOps, FleetOpsEvent } from './fleet-ops.ts'
+export type { FleetOpsEvent } from './fleet-ops.ts'
 export { formatAge, formatUtcMinute } from './format-age.ts'
 export { readApplicationHealth } from './health/application-health.ts'
 export { assessCluster, type ClusterStatus } from './health/assess.ts'
@@ -210,7 +210,6 @@ export { reloadUnits, selectUnitsToReload } from './units/reload.ts'
 export {
   requireApplicationName,
   requireNames,
-  requireOne,
   requireOneUnit,
   suggestNames,
   unknownNameError,

@@ -68,4 +68,5 @@ export const eventFactSchema = factUnion(
 )
 
 /** Extension: what happened, as a `kind` with fields. Machines are named by ID, and long texts and lists are cut. */
-export type EventFact = DecodedValue<typeof eventFactSchema>
+// The intersection gives the union a name of its own, which the compiler keeps in declarations.
+export type EventFact = DecodedValue<typeof eventFactSchema> & { readonly kind: string }
