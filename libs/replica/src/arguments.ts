@@ -1,7 +1,6 @@
 /** Validates the arguments of `openReplica` and of a replica's methods. */
-import { type ArgumentRule, createArgumentChecker, argumentRules as is } from '@cluster/prelude'
+import { createArgumentChecker, argumentRules as is } from '@cluster/prelude'
 import { ReplicaError } from './errors.ts'
-import type { OpenReplicaOptions } from './open-replica.ts'
 
 export const validate = createArgumentChecker((message) => new ReplicaError('replica/invalid-argument', message))
 
@@ -9,7 +8,7 @@ const flag = is.optional({ expected: 'true or false', test: (value) => typeof va
 const callback = is.optional(is.function)
 const settings = is.optional(is.object)
 
-const openRules = {
+export const openRules = {
   id: is.string,
   members: { ...is.object, expected: "the URL of each member by its ID: { a: 'http://127.0.0.1:7380' }" },
   directory: is.string,
@@ -31,11 +30,6 @@ const openRules = {
   onApplied: callback,
   onLeaderChange: callback,
   onFatal: callback,
-} satisfies Record<keyof OpenReplicaOptions<unknown, unknown>, ArgumentRule>
-
-/** @throws ReplicaError `replica/invalid-argument` */
-export function validateOpenOptions<Command, Outcome>(options: OpenReplicaOptions<Command, Outcome>): void {
-  validate.options('options', options, openRules)
-  const methods = { apply: is.function, snapshot: is.function, restore: is.function }
-  validate.members('options.machine', options.machine, methods)
 }
+
+export const machineRules = { apply: is.function, snapshot: is.function, restore: is.function }

@@ -15,7 +15,7 @@ import {
 import { openSnapshots } from '@cluster/wal'
 import { startReplica } from './apply/replica-loop.ts'
 import { applySnapshotLimitDefaults, type RunningReplica, type SnapshotLimits } from './apply/replica-options.ts'
-import { validate, validateOpenOptions } from './arguments.ts'
+import { machineRules, openRules, validate } from './arguments.ts'
 import {
   type ClusterSettings,
   checkNewMember,
@@ -110,7 +110,8 @@ export interface Replica<Command, Outcome> extends Handle<[graceMs?: number]> {
 export async function openReplica<Command, Outcome>(
   options: OpenReplicaOptions<Command, Outcome>,
 ): Promise<Replica<Command, Outcome>> {
-  validateOpenOptions(options)
+  validate.options('options', options, openRules satisfies Record<keyof typeof options, unknown>)
+  validate.members('options.machine', options.machine, machineRules)
   const codec: Codec<Command> = options.codec ?? jsonCodec
   const place = resolveClusterSettings(options)
   const state = wrapWithMemberList(options.machine, codec)

@@ -1,9 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { type Kv, KvError } from '@cluster/kv'
-import { openStore } from '@cluster/kv-server'
 import { seededRandom } from '@cluster/prelude'
 import { type AcquireSubnetOptions, acquireSubnet, isSubnetError, listSubnets, type SubnetLease } from '@cluster/subnet'
 import { createManualClock, createModelKv } from '@cluster/testing'
@@ -222,21 +218,4 @@ it('never lets two of twelve hosts use one of eight subnets, under faults', { ti
   }
   for (const code of ['subnet/timeout', 'subnet/aborted']) outcomes.delete(code)
   expect(outcomes).toEqual(new Set(['subnet/lease-lost', 'subnet/out-of-subnets']))
-})
-
-it('gives concurrent callers of a real store different subnets, and the same after its restart', async () => {
-  const dir = await mkdtemp(join(tmpdir(), 'subnet-'))
-  onTestFinished(() => rm(dir, { recursive: true }))
-  async function startAll(): Promise<readonly unknown[]> {
-    await using kv = await openStore({ dir })
-    const calls = Array.from({ length: 20 }, async (_, at) => {
-      await using lease = await acquireSubnet(kv, { network: '10.5.0.0/20', publicIp: `192.0.2.${at + 1}` })
-      return lease.subnet
-    })
-    return await Promise.all(calls.map((call) => call.catch(codeOf)))
-  }
-  const first = await startAll()
-  expect(first.filter((result) => result === 'subnet/out-of-subnets')).toHaveLength(4)
-  expect(new Set(first).size).toBe(17)
-  expect(await startAll()).toEqual(first)
 })

@@ -3,7 +3,7 @@ import { acquireSubnet, listSubnets } from '@cluster/subnet'
 import { expect, it } from 'vitest'
 import { networkPerTest, prefix, subnetOf } from './test-overlay.ts'
 
-const network = networkPerTest('{"Network":"10.5.0.0/22","SubnetLen":24,"Backend":{"Type":"host-gw"}}')
+const network = networkPerTest({ Network: '10.5.0.0/22', SubnetLen: 24, Backend: { Type: 'host-gw' } })
 
 it("a program gets a subnet beside flanneld's, and flanneld routes to it until it is released", async () => {
   const { kv, clock } = network

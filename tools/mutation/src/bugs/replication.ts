@@ -193,8 +193,8 @@ export const replicationBugs: readonly Mutation[] = [
     name: 'founders-unknown',
     about: 'a joining member reads the log from its beginning, and takes itself for the whole cluster',
     file: 'libs/raft/src/snapshot.ts',
-    find: '  index: 1,\n  term: 1,',
-    replace: '  index: 0,\n  term: 0,',
+    find: 'index: 1, term: 1,',
+    replace: 'index: 0, term: 0,',
   },
   {
     name: 'missed-change',
