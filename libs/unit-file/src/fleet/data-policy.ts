@@ -6,26 +6,27 @@ export type DataPolicy = {
   readonly isBound: boolean
   /** It moves like any other unit and leaves its data behind, although nobody has said that it may. */
   readonly isUnprotected: boolean
-  /** An earlier version starts on its data only with `--downgrade` or `AutoRollback=yes`. */
+  /**
+   * An earlier version starts on its data only with `--downgrade` or `AutoRollback=yes`. So `apply` writes
+   * `AutoRollback=no` by default: only a line of the user's may give that consent.
+   */
   readonly guardsDowngrade: boolean
-  /** `apply` writes `AutoRollback=no`. */
-  readonly haltsByDefault: boolean
-  /** `apply` does not let a slow start be killed, because a database may replay its log for a long time. */
+  /** No deadline ends a slow start by default, because a database may replay its log for a long time. */
   readonly mayStartSlowly: boolean
 }
 
 // biome-ignore format: a table
 const dataPolicies = {
   /** No data. */
-  none:       { isBound: false, isUnprotected: false, guardsDowngrade: false, haltsByDefault: false, mayStartSlowly: false },
+  none:       { isBound: false, isUnprotected: false, guardsDowngrade: false, mayStartSlowly: false },
   /** `Sticky=yes`. The unit has data even if its text names none. */
-  sticky:     { isBound: true,  isUnprotected: false, guardsDowngrade: true,  haltsByDefault: true,  mayStartSlowly: true },
+  sticky:     { isBound: true,  isUnprotected: false, guardsDowngrade: true,  mayStartSlowly: true },
   /** Data, and no `Sticky=`. `apply` makes such a unit sticky, but `start` stores it as it is. */
-  plain:      { isBound: true,  isUnprotected: true,  guardsDowngrade: true,  haltsByDefault: true,  mayStartSlowly: true },
+  plain:      { isBound: true,  isUnprotected: true,  guardsDowngrade: true,  mayStartSlowly: false },
   /** A global unit is never sticky, but has data on each of its machines. */
-  global:     { isBound: true,  isUnprotected: false, guardsDowngrade: true,  haltsByDefault: false, mayStartSlowly: true },
-  /** `Sticky=no`: the data may be left behind. */
-  disposable: { isBound: false, isUnprotected: false, guardsDowngrade: true,  haltsByDefault: false, mayStartSlowly: false },
+  global:     { isBound: true,  isUnprotected: false, guardsDowngrade: true,  mayStartSlowly: true },
+  /** `Sticky=no`: the data may be left behind. It may also be on shared storage, so this is no consent to a downgrade. */
+  disposable: { isBound: false, isUnprotected: false, guardsDowngrade: true,  mayStartSlowly: false },
 } as const satisfies Record<string, DataPolicy>
 
 /** The facts that choose a row. `sticky` is the value of `Sticky=`. */

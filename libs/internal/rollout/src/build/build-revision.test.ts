@@ -92,12 +92,12 @@ describe('defaults', () => {
     [
       'db.service',
       service('Sticky=no', 'StateDirectory=db'),
-      'Sticky=no MaxUnavailable=1 AutoRollback=yes Recover=move Spread=machine',
+      'Sticky=no MaxUnavailable=1 AutoRollback=no Recover=move Spread=machine',
     ],
     [
       'log.service',
       service('Global=true', 'StateDirectory=log'),
-      'MaxUnavailable=1 AutoRollback=yes Recover=on-failure',
+      'MaxUnavailable=1 AutoRollback=no Recover=on-failure',
     ],
     ['edge.service', service('Global=true'), 'MaxUnavailable=1 AutoRollback=yes Recover=restart'],
     [

@@ -35,7 +35,7 @@ export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefi
   const defaults = {
     MaxUnavailable: '1',
     MaxSurge: canHaveSpare ? '1' : undefined,
-    AutoRollback: policy.haltsByDefault ? 'no' : 'yes',
+    AutoRollback: policy.guardsDowngrade ? 'no' : 'yes',
     Recover: policy.mayStartSlowly ? 'on-failure' : isAnchored || global ? 'restart' : 'move',
     Spread: global ? undefined : 'machine',
   }
@@ -46,7 +46,7 @@ export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefi
 /** The policy for the data that the unit has itself. `apply` also makes a unit sticky that only leads others with data. */
 function ownDataPolicy(draft: PlacedDraft): DataPolicy {
   const { declared, policy } = describeUnit(draft).data
-  if (readRequirements(draft.name, draft.options).global && declared.length > 0) return policy
+  if (readRequirements(draft.name, draft.options).global) return policy
   return dataPolicyOf({ hasData: declared.length > 0, sticky: draft.staysWithData, isGlobal: false })
 }
 
