@@ -43,6 +43,7 @@ it('apply makes the first backup, and data list shows all data, with or without 
       + db.service     add
                        sticky: stays on the machine that gets it (StateDirectory=shop media)
                        backed up (daily), with its companions; they pause for a moment each time
+                       the backup leaves out state:media
 
     cache.service on m2: ready with revision 1
     db.service on m2: ready with revision 1

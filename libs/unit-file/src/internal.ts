@@ -10,7 +10,7 @@ export { checkRequirements } from './fleet/check-requirements.ts'
 export { findApplyOnlySettings } from './fleet/check-settings.ts'
 export { checkStandaloneUnit } from './fleet/check-unit.ts'
 export { containerNameAsPort, findNamedContainers } from './fleet/container-names.ts'
-export { type DataPlace, dataKey, dataName, findSharedInstanceData } from './fleet/data-places.ts'
+export { type DataPlace, dataKey, dataName, findSharedInstanceData, unnamedDataName } from './fleet/data-places.ts'
 export { type DataPolicy, dataPolicyOf } from './fleet/data-policy.ts'
 export { describeUnit, mayBeSkipped, runsToCompletion, type UnitContainer } from './fleet/describe-unit.ts'
 export {
@@ -45,7 +45,7 @@ export {
 } from './fleet/host-paths.ts'
 export { installOptions, unitsListedInInstallKey } from './fleet/install-section.ts'
 export { listedUnits } from './fleet/listed-units.ts'
-export { canHoldData, findLocalData, type LocalData } from './fleet/local-data.ts'
+export { canHoldData, composeDataWord, type LocalData } from './fleet/local-data.ts'
 export { readOptions, readOptionsOrEmpty, type UnitParserDialect } from './fleet/read-options.ts'
 export {
   checkUnitName,

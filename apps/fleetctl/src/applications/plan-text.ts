@@ -157,6 +157,7 @@ function notesOf(
     data && (data.length === 0 ? sticky : `${sticky} (${joinTruncated(data, 3)})`),
     backup &&
       `backed up (${backup.schedule}), with its companions; they ${backup.mode === 'stop' ? 'pause for a moment each time' : 'keep running'}`,
+    backup?.excluded && `the backup leaves out ${backup.excluded.join(', ')}`,
     rollback === 'kept' && 'not rolled back, because it has data (see --downgrade)',
     rollback === 'downgraded' && 'DOWNGRADE: the earlier version starts on the data of the later one',
     predecessors.length > 0 && `uses the data of ${joinTruncated(predecessors, 4)}${order}`,

@@ -9,7 +9,7 @@ import { compareNames } from '../text.ts'
 
 /** One volume or directory on one machine. */
 export type DataEntry = {
-  /** `volume:NAME`, `state:NAME` or `path:PATH`. */
+  /** `volume:NAME`, `state:NAME` or `path:PATH`; `unnamed:WORD` if only the machine knows where the data is. */
   readonly name: string
   /** The home of its units, or else their machine; absent if they have neither. */
   readonly machine: string | undefined
@@ -27,20 +27,23 @@ export function listData({ units, states, state, homes, applications }: ClusterM
   const backups = new Map(homes.backups?.flatMap((backup) => backup.units.map((unit) => [unit, backup] as const)))
   const entries = new Map<string, DataEntry & { readonly units: string[] }>()
   for (const { name: unit, machine: placed, constraints, requirements } of state.units) {
-    const places = isTemplate(unit)
-      ? []
-      : describeUnit({ name: unit, options: units.get(unit)?.options ?? [] }).data.places
-    if (places.length === 0) continue
+    if (isTemplate(unit)) continue
+    const { places, unnamed } = describeUnit({ name: unit, options: units.get(unit)?.options ?? [] }).data
+    const all = [
+      ...places.map((place) => ({ name: dataName(place), id: dataKey(place) })),
+      // Two units with the same variable may mean different data.
+      ...unnamed.map(({ name }) => ({ name, id: `${name} ${unit}` })),
+    ]
+    if (all.length === 0) continue
     const backup = backups.get(unit)
     const machines = requirements.global
       ? states.flatMap(({ name, machineId }) => (name === unit ? machineId : []))
       : [constraints?.home?.machine ?? placed]
-    for (const place of places) {
-      const name = dataName(place)
+    for (const { name, id } of all) {
       const common = { name, application: owners.get(groupOf(unit)), backup }
       const isExcluded = backup?.excluded.includes(name) === true
       for (const machine of machines) {
-        const key = `${dataKey(place)} ${machine ?? unit} ${backup?.job}`
+        const key = `${id} ${machine ?? unit} ${backup?.job}`
         getOrCreate(entries, key, () => ({ ...common, machine, isExcluded, units: [] })).units.push(unit)
       }
     }

@@ -206,7 +206,7 @@ export const plan = wireObject({
       replicas: optionalCount,
       scaled: v.optional(v.object({ count, isReset: v.boolean() })),
       data: optionalTexts,
-      backup: v.optional(v.object({ schedule: text, mode: v.picklist(['stop', 'live']) })),
+      backup: v.optional(v.object({ schedule: text, mode: v.picklist(['stop', 'live']), excluded: optionalTexts })),
       maxUnavailable: optionalText,
       spare: v.optional(v.picklist(['first', 'no-room'])),
       canary: optionalCount,

@@ -44,7 +44,7 @@ const placementFacts = [
     home: v.optional(v.object({ machine: text, isLost: flag, to: optionalText, holders: texts, backup: optionalText })),
   }),
   fact(['machines-too-small'], { unit: text, resource: text, needed: count, largest: count }),
-  fact(['data-elsewhere'], { unit: text, holder: text, machine: text, data: text }),
+  fact(['data-elsewhere', 'data-unnamed'], { unit: text, holder: text, machine: text, data: text }),
   fact(['data-in-use'], { unit: text, holder: text, machine: text, data: text, owner: optionalText }),
   fact(['data-swapped'], { unit: text, partner: text }),
   // `remedy` quotes the lint rule for data that the instances of a template share.

@@ -516,7 +516,7 @@ export const backup = wireObject({
   units: withOpenApiDescription('The unit and its companions, which are saved and moved together', stringArray),
   data: withOpenApiDescription('What is saved: volume:NAME, state:NAME or path:PATH', stringArray),
   excluded: withOpenApiDescription(
-    'What is not saved, and stays behind in a move: that of BackupExclude=, and network file systems',
+    'What is not saved, and stays behind in a move: that of BackupExclude=, unnamed data, and network file systems',
     stringArray,
   ),
   schedule: v.string(),

@@ -70,7 +70,14 @@ export {
   taskMachineOf,
   transferPhases,
 } from './data/backup-record.ts'
-export { type BackedUpPlace, type BackupSet, backupSecretName, isBackupUnit, readBackupSet } from './data/backup-set.ts'
+export {
+  type BackedUpPlace,
+  type BackupSet,
+  backupJobOf,
+  backupSecretName,
+  isBackupUnit,
+  readBackupSet,
+} from './data/backup-set.ts'
 export {
   type BackupOrders,
   type BackupResult,

@@ -16,6 +16,7 @@ import {
 import type { StoredApplication } from './application.ts'
 import { isBackupUnit } from './data/backup-set.ts'
 import { guardsData, settingsOf } from './planner/unit-text.ts'
+import { dataKeysOf } from './renames.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
 import { groupInstances, instanceName } from './revision-instances.ts'
 import { withoutSecretBinding } from './secret-binding.ts'
@@ -177,7 +178,7 @@ function optionsOf(group: RevisionGroup, unit?: string): Options {
 }
 
 const placesOf = (group: RevisionGroup): readonly string[] =>
-  describeUnit({ name: group.name, options: optionsOf(group) }).data.keys
+  dataKeysOf({ name: group.name, options: optionsOf(group) })
 
 const newestFirst = ({ revisions }: StoredApplication) =>
   Array.from(revisions, ([number, revision]) => ({ number, revision })).sort((one, other) => other.number - one.number)

@@ -83,8 +83,10 @@ export type GroupPlan = {
   readonly scaled?: { readonly count: number; readonly isReset: boolean } | undefined
   /** Present if the group is sticky: the lines that keep data, such as `StateDirectory=shop`. */
   readonly data?: readonly string[] | undefined
-  /** Present if the group has `Backup=`. */
-  readonly backup?: Pick<BackupSet, 'schedule' | 'mode'> | undefined
+  /** Present if the group has `Backup=`. `excluded` names the data of its backup sets that is not saved. */
+  readonly backup?:
+    | (Pick<BackupSet, 'schedule' | 'mode'> & { readonly excluded?: readonly string[] | undefined })
+    | undefined
   /** `1` or `25%`. */
   readonly maxUnavailable?: string | undefined
   /** Present if instances are restarted and `MaxSurge=` asks for a spare. Only the scheduler can tell `no-room`. */

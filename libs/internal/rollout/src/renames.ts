@@ -32,8 +32,8 @@ export function createPredecessorFinder(
     if (holders.length === 0) return []
     const { name, options } = unit
     const { global, machineOf } = readRequirements(name, options)
-    const had = running === undefined ? [] : describeUnit({ name, options: running.options }).data.keys
-    const keys = global ? [] : describeUnit(unit).data.keys.filter((key) => !had.includes(key))
+    const had = running === undefined ? [] : dataKeysOf({ name, options: running.options })
+    const keys = global ? [] : dataKeysOf(unit).filter((key) => !had.includes(key))
     // A unit that follows no other finds its port on another machine, while the old one serves.
     const own = running === undefined && machineOf.length > 0 ? portsOf(unit) : []
     const kept = running === undefined ? [] : containersOf(running)
@@ -49,6 +49,12 @@ export function createPredecessorFinder(
   }
 }
 
+/** The keys of a unit's data. Within one application, equal instances with the same unnamed data are taken to share it. */
+export function dataKeysOf(unit: NamedOptions): readonly string[] {
+  const { keys, unnamed } = describeUnit(unit).data
+  return [...keys, ...unnamed.map(({ name }) => `${name} ${parseFleetName(unit.name)?.instance ?? ''}`)]
+}
+
 function portsOf(unit: NamedOptions): readonly string[] {
   const { quadletType = '', publishedPorts } = describeUnit(unit)
   const isSingle = !unit.name.includes('@') && !readRequirements(unit.name, unit.options).global
@@ -60,4 +66,4 @@ const containersOf = ({ name, options }: NamedOptions): readonly string[] =>
   describeUnit({ name, options }).containerNames.map((container) => `${container}/${parseFleetName(name)?.instance}`)
 
 const stickyDataOf = ({ name, options }: NamedOptions): readonly string[] =>
-  readFleetSettings(name, options).sticky === true ? describeUnit({ name, options }).data.keys : []
+  readFleetSettings(name, options).sticky === true ? dataKeysOf({ name, options }) : []

@@ -2,11 +2,13 @@
 import { expandSpecifiers, placeholderSpecifierContext } from '../names/specifiers.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedWordSyntax, wordsUntilError } from '../syntax/words.ts'
+import { expandFleetSpecifiers } from './fleet-specifiers.ts'
 import { matchGlob } from './go-glob.ts'
 import { canHoldData, findLocalData, type LocalData } from './local-data.ts'
 import { joinContinuationLines, serviceValues } from './read-options.ts'
 import { readRequirements } from './requirements.ts'
 import { readFleetSettings } from './settings.ts'
+import { readVariables } from './unit-variables.ts'
 
 /** A named volume, a directory below /var/lib that systemd manages, or an absolute path. */
 export type DataPlace =
@@ -30,21 +32,54 @@ export const dataKey = (place: DataPlace): string =>
     .replace(/^path:\/var\/lib\/(?:docker|containers\/storage)\/volumes\/([^/]+)(?:\/_data)?/, 'volume:$1')
     .replace(/^path:\/var\/lib\/(?:private\/)?/, 'state:')
 
-/**
- * The places of `findLocalData`, each once; one may lie inside another. Paths are normalized. Variables of
- * `Environment=` and specifiers are expanded, except those that depend on the machine, such as `%H`, and a template's
- * `%i`. Data that the text does not name is left out: the volumes of `podman kube play`, and a path in another variable.
- */
-export function findDataPlaces(unitName: string, options: readonly UnitOption[]): readonly DataPlace[] {
-  const seen = new Set<string>()
-  return findLocalData(options)
-    .flatMap((data) => placesOf(data, expanderOf(unitName, options)))
-    .filter((place) => !seen.has(dataKey(place)) && seen.add(dataKey(place)))
+/** Data whose volume or path only the machine knows. No backup or move can copy it. */
+export type UnnamedData = {
+  /** Its name in lists and in `BackupExclude=`, such as `unnamed:${UPLOADS}` or `unnamed:compose`. */
+  readonly name: string
+  /** The same, with the specifiers that the unit's text has. */
+  readonly writtenName: string
+  readonly declared: LocalData
 }
 
-/** The `dataKey` of each place of a unit. */
-const findDataKeys = (unitName: string, options: readonly UnitOption[]): readonly string[] =>
-  findDataPlaces(unitName, options).map(dataKey)
+/** Where the data of a unit is. All that `findLocalData` returns is in `places` or in `unnamed`, or is no data after all. */
+export type ResolvedData = {
+  /**
+   * Each place comes once; one may lie inside another. Paths are normalized. Variables of `Environment=` and specifiers
+   * are expanded, except a template's `%i`.
+   */
+  readonly places: readonly DataPlace[]
+  readonly unnamed: readonly UnnamedData[]
+  /**
+   * The keys by which units are compared: the `dataKey` of each place, and that of unnamed data whose place is likely,
+   * such as `/srv/%H`, or a variable that an env file may override.
+   */
+  readonly keys: readonly string[]
+}
+
+/** Resolves the data that `findLocalData` has found in these options. */
+export function resolveData(
+  unitName: string,
+  options: readonly UnitOption[],
+  declared: readonly LocalData[],
+): ResolvedData {
+  const all = declared.map((data) => ({ data, ...locate(unitName, options, data) }))
+  const seen = new Set<string>()
+  const isFirst = (name: string): boolean => !seen.has(name) && Boolean(seen.add(name))
+  return {
+    places: all.flatMap(({ places, isNamed }) => (isNamed ? places : [])).filter((place) => isFirst(dataKey(place))),
+    unnamed: all.flatMap(({ data, isNamed }) => (isNamed ? [] : toUnnamed(unitName, data))),
+    keys: [...new Set(all.flatMap(({ places }) => places.map(dataKey)))],
+  }
+}
+
+/** The name of unnamed data, from its path or variable. It is a valid word of `BackupExclude=`. */
+export const unnamedDataName = (word: string): string =>
+  `unnamed:${word.replace(/(?<=[^/])\/+$/, '').replace(/[\s"'\\]+|(?<=\/)\.\.?(?=\/|$)/g, '_')}`
+
+function toUnnamed(unitName: string, declared: LocalData): UnnamedData {
+  const writtenName = unnamedDataName(declared.opaque ?? declared.source ?? declared.option.value)
+  return { name: expandFleetSpecifiers(unitName, writtenName), writtenName, declared }
+}
 
 /** Data that all instances of a template would name alike, with the line that declares it. */
 export type SharedInstanceData = { readonly key: string; readonly option: UnitOption; readonly remedy: string }
@@ -63,9 +98,10 @@ export function findSharedInstanceData(
   const isApart = global || conflicts.some((glob) => matchGlob(glob, instance('2')))
   if (!unitName.includes('@') || isOneshot || isApart || readFleetSettings(unitName, options).sticky === false)
     return []
-  const ofOther = findDataKeys(instance('2'), options)
-  return findLocalData(options).flatMap((data) =>
-    placesOf(data, expanderOf(instance('1'), options)).flatMap((place) => {
+  const declared = findLocalData(options)
+  const ofOther = resolveData(instance('2'), options, declared).keys
+  return declared.flatMap((data) =>
+    locate(instance('1'), options, data).places.flatMap((place) => {
       const own = `${place.kind === 'path' ? place.path : place.name}-%i`
       const remedy = `give each instance its own with %i: ${own}; or add to [X-Fleet] Conflicts=${instance('*')} for one instance on each machine, or Sticky=no if they may share it`
       return ofOther.includes(dataKey(place)) ? { key: dataKey(place), option: data.option, remedy } : []
@@ -73,25 +109,41 @@ export function findSharedInstanceData(
   )
 }
 
-const expanderOf = (unitName: string, options: readonly UnitOption[]) => (text: string) =>
-  withSpecifiers(unitName, withVariables(text, options))
+/** `places` without `isNamed` are only likely. `isNamed` without `places` is no data, or is declared by another line. */
+type Location = { readonly places: readonly DataPlace[]; readonly isNamed: boolean }
 
-function placesOf({ option, source, client }: LocalData, expand: (text: string) => string): readonly DataPlace[] {
+const unknownLocation: Location = { places: [], isNamed: false }
+
+function locate(unitName: string, options: readonly UnitOption[], data: LocalData): Location {
+  const { option, source = '', client, opaque } = data
+  if (opaque !== undefined) return unknownLocation
+  const variables = readVariables(options)
+  const expand = (text: string): string => withSpecifiers(unitName, variables.expand(text))
   if (option.name === 'StateDirectory') {
-    return wordsOf(joinContinuationLines(option.value)).flatMap((word) => {
+    const names = wordsOf(joinContinuationLines(option.value)).flatMap((word) => {
       const [directory = '', , flags] = word.split(':')
-      const name = normalize(expand(directory)).slice(1)
-      return name === '' || flags === 'ro' ? [] : { kind: 'state', name }
+      return flags === 'ro' ? [] : normalize(expand(directory)).slice(1) || []
     })
+    return { places: names.map((name) => ({ kind: 'state', name })), isNamed: !names.some(dependsOnMachine) }
   }
-  const name = expand(source ?? '')
+  const isStateDirectory = /^\$\{?STATE_DIRECTORY\}?(?:\/|$)/.test(source) && !source.includes('..')
+  if (isStateDirectory && serviceValues(options, 'StateDirectory').length > 0) return { places: [], isNamed: true }
+  const name = expand(source)
+  const isNamed = variables.isKnown(source) && !dependsOnMachine(name)
+  if (name.includes('$')) return unknownLocation
   if (name.startsWith('/')) {
     const path = normalize(name)
-    return canHoldData(path) && !path.includes('$') ? [{ kind: 'path', path }] : []
+    return { places: canHoldData(path) ? [{ kind: 'path', path }] : [], isNamed }
   }
-  if (client === undefined || !/^[\w%][^/$]*$/.test(name)) return []
-  return [{ kind: 'volume', name, engine: client.endsWith('podman') ? 'podman' : 'docker', client }]
+  if (client === undefined || !/^[\w%][^/]*$/.test(name)) return unknownLocation
+  return {
+    places: [{ kind: 'volume', name, engine: client.endsWith('podman') ? 'podman' : 'docker', client }],
+    isNamed,
+  }
 }
+
+/** Whether a specifier is left that the name of an instance does not expand, such as `%H`. */
+const dependsOnMachine = (expanded: string): boolean => /%[^fiI]/.test(expanded.replaceAll('%%', ''))
 
 const wordsOf = (value: string): readonly string[] => wordsUntilError(value, quotedWordSyntax).words
 
@@ -103,12 +155,6 @@ function normalize(path: string): string {
   }
   return `/${parts.join('/')}`
 }
-
-const withVariables = (text: string, options: readonly UnitOption[]): string =>
-  text.replace(/\$\{?(\w+)\}?/g, (variable, name: string) => {
-    const assignments = serviceValues(options, 'Environment').flatMap(({ value }) => wordsOf(value))
-    return assignments.findLast((word) => word.startsWith(`${name}=`))?.slice(name.length + 1) ?? variable
-  })
 
 function withSpecifiers(unitName: string, text: string): string {
   const isTemplate = unitName.includes('@.')

@@ -8,7 +8,7 @@ import { findContainerRunCommands, mayRunContainers } from '../values/container-
 import { parseBoolean } from '../values/scalars.ts'
 import { readVolumeCreation } from './backup-settings.ts'
 import { findFixedContainerNames } from './container-names.ts'
-import { type DataPlace, dataKey, findDataPlaces } from './data-places.ts'
+import { type ResolvedData, resolveData } from './data-places.ts'
 import { type DataPolicy, dataPolicyOf } from './data-policy.ts'
 import { findLocalData, type LocalData } from './local-data.ts'
 import { findPublishedPorts } from './published-ports.ts'
@@ -73,12 +73,7 @@ export type TextTraits = {
 
 /** The description of a unit. The traits that are added here have the specifiers of the unit's name expanded. */
 export type UnitTraits = TextTraits & {
-  readonly data: {
-    /** The volumes and directories of `declared`. */
-    readonly places: readonly DataPlace[]
-    /** The `dataKey` of each place. */
-    readonly keys: readonly string[]
-  }
+  readonly data: ResolvedData
   /** The fixed host ports that its containers publish: `8080/tcp`, or `127.0.0.1:8080/tcp` for one address. */
   readonly publishedPorts: readonly string[]
   /** The names of its containers that another unit could have too. */
@@ -197,8 +192,7 @@ const readContainers = (command: string): readonly UnitContainer[] =>
 function readData(unitName: string, options: Options): UnitTraits['data'] {
   const declared = findLocalData(options)
   const hasData = declared.length > 0
-  const places = hasData ? findDataPlaces(unitName, options) : []
   const sticky = readSettingValues('', options, 'Sticky').findLast(({ value }) => value !== undefined)?.value
   const isGlobal = (hasData || sticky === true) && readRequirements('', options).global
-  return { declared, places, keys: places.map(dataKey), policy: dataPolicyOf({ hasData, sticky, isGlobal }) }
+  return { declared, ...resolveData(unitName, options, declared), policy: dataPolicyOf({ hasData, sticky, isGlobal }) }
 }

@@ -1,7 +1,9 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of unit files
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { lintUnits } from '../lint/lint.ts'
-import { dataKey, dataName, findDataPlaces } from './data-places.ts'
+import { dataKey, dataName } from './data-places.ts'
+import { describeUnit } from './describe-unit.ts'
 import { findLocalData } from './local-data.ts'
 import { readOptionsOrEmpty } from './read-options.ts'
 
@@ -38,14 +40,16 @@ it.each([
   ['ExecStart=/usr/bin/podman kube play a.yaml\nX-KubeVolumes=none', []],
 ])('finds the data of %j', (lines, expected) => expect(dataOf(lines)).toEqual(expected))
 
-const placesOf = (name: string, lines: string) => findDataPlaces(name, readOptionsOrEmpty(`[Service]\n${lines}\n`))
+const resolved = (name: string, lines: string) =>
+  describeUnit({ name, options: readOptionsOrEmpty(`[Service]\n${lines}\n`) }).data
+const placesOf = (name: string, lines: string) => resolved(name, lines).places
 
 it.each([
   ['db.service', 'StateDirectory=a b/c/:link "d e" f::ro', ['state:a', 'state:b/c', 'state:d e']],
   ['db@1.service', 'StateDirectory=%p/%i %N', ['state:db/1', 'state:db@1']],
   ['db@.service', 'StateDirectory=%p/%i %N', ['state:db/%i', 'state:db@%i']],
   ['db.service', run('-v %p-data:/a -v /srv//x/../db/.:/b -v /srv/db/:/c'), ['volume:db-data', 'path:/srv/db']],
-  ['db.service', run('-v %h/a:/a -v /srv/%H:/b'), ['path:/root/a', 'path:/srv/%H']],
+  ['db.service', run('-v %h/a:/a -v /srv/%H:/b'), ['path:/root/a']],
   ['db.service', `ReadWritePaths=%S/db /var/lib/private/db\nStateDirectory=db`, ['state:db']],
   ['db.service', `Environment=DIR=/srv/%p RUN=/run\n${run(`-v \${DIR}/a:/a -v $RUN:/b -v $X:/c`)}`, ['path:/srv/db/a']],
   ['db.service', run('-v /etc/letsencrypt:/a -v ./relative:/b'), ['path:/etc/letsencrypt']],
@@ -53,6 +57,47 @@ it.each([
 ])('names the data of %s with %j', (name, lines, expected) =>
   expect(placesOf(name, lines).map(dataName)).toEqual(expected),
 )
+
+it.each([
+  [
+    run('-v ${UPLOADS}/:/a -v ./relative:/b -v /srv/%H:/c'),
+    ['unnamed:${UPLOADS}', 'unnamed:./relative', 'unnamed:/srv/%H'],
+  ],
+  [`Environment=DIR=/srv\n${run('-v ${DIR}:/a')}`, ['path:/srv']],
+  [`Environment=DIR=/srv\nEnvironmentFile=/etc/db\n${run('-v ${DIR}:/a')}`, ['unnamed:${DIR}']],
+  [`Environment=DIR=/run\n${run('-v ${DIR}:/a')}`, []],
+  [`StateDirectory=db\n${run('-v ${STATE_DIRECTORY}/a:/a')}`, ['state:db']],
+  [run('-v ${VOLUME} --mount $MOUNT'), ['unnamed:${VOLUME}', 'unnamed:$MOUNT']],
+  [`Environment=VOLUME=db:/a\n${run('-v ${VOLUME}')}`, ['volume:db']],
+  [run('$OPTIONS -v db:/a'), ['volume:db', 'unnamed:$OPTIONS']],
+  [`Environment="A=--rm -v a:/a" "B=-v b:/b"\n${run('$A $B')}`, ['volume:a', 'volume:b']],
+  [`Environment=OPTIONS=\nEnvironmentFile=-/etc/db\n${run('$OPTIONS')}`, ['unnamed:$OPTIONS']],
+  [`ExecStart=/bin/sh -c 'docker run \${OPTIONS} db:1'`, ['unnamed:${OPTIONS}']],
+  ['EnvironmentFile=/etc/db\nExecStart=docker run -p $PORT -e ${A} ${IMAGE} serve $ARGS', []],
+  ['Environment=IMAGE=db\nEnvironmentFile=/etc/db\nExecStart=docker run $IMAGE serve', []],
+  ['ExecStart=docker run $IMAGE', []],
+  [run('--new-flag --name db -v a:/a -v b:/b'), ['volume:a', 'volume:b']],
+  [run('--volumes-from db-data --volumes-from=certs:ro'), ['unnamed:db-data']],
+  ['ExecStart=/bin/db\nExecStopPost=docker run -v dumps:/a dump', ['volume:dumps']],
+  ['ExecStart=/usr/bin/podman kube play a.yaml', ['unnamed:kube']],
+  ['ExecStart=/usr/bin/docker compose -f a.yml up', ['unnamed:compose']],
+  ['ExecStart=/usr/local/bin/docker-compose up -d', ['unnamed:compose']],
+  [`ExecStart=/bin/sh -c 'cd /srv && podman-compose run job'`, ['unnamed:compose']],
+  [`ExecStart=/bin/sh -c 'cd /srv && nerdctl -n a compose up'`, ['unnamed:compose']],
+  ['ExecStart=/usr/bin/docker compose pull', []],
+  [run('--label com.docker.compose.project=docker-compose --name my-docker-compose'), []],
+  ['ExecStart=/usr/bin/docker run composer:2 compose up', []],
+  ['ExecStart=/usr/bin/docker start -a db', ['unnamed:container']],
+  ['ExecStartPre=/usr/bin/podman pod create a\nExecStart=/usr/bin/podman pod start a', []],
+])('all data of %j has a place, or is listed as unnamed', (lines, expected) => {
+  const { places, unnamed } = resolved('db.service', lines)
+  expect([...places.map(dataName), ...unnamed.map(({ name }) => name)]).toEqual(expected)
+})
+
+it('units are still compared by the likely place of unnamed data', () => {
+  const lines = `Environment=DIR=/srv/a\nEnvironmentFile=/etc/db\n${run('-v ${DIR}:/a -v /srv/%H:/b')}`
+  expect(resolved('db.service', lines)).toMatchObject({ places: [], keys: ['path:/srv/a', 'path:/srv/%H'] })
+})
 
 it.each([
   '/',

@@ -2,8 +2,14 @@
 import { simplifyPath } from '../names/path-text.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedWordSyntax, wordsUntilError } from '../syntax/words.ts'
-import { findContainerRunCommands } from '../values/container-run.ts'
+import {
+  type ContainerRunCommand,
+  countArgsBeforeImage,
+  findContainerRunCommands,
+  mayRunContainers,
+} from '../values/container-run.ts'
 import { serviceValues } from './read-options.ts'
+import { readVariables, type UnitVariables } from './unit-variables.ts'
 
 /** A place on the machine in which a unit keeps data. */
 export type LocalData = {
@@ -15,55 +21,113 @@ export type LocalData = {
   readonly source?: string
   /** The container client that mounts it, as written: `/usr/bin/podman`. */
   readonly client?: string
+  /** A word for data whose volumes or paths the text does not show, such as `compose` or `$OPTIONS`. */
+  readonly opaque?: string
 }
 
 /**
- * The unit's `StateDirectory=`, named volumes, and writable mounts of paths that survive a reboot. Each comes once. The
- * volumes of `podman kube play` are not in the unit, so it counts as data unless the unit says `X-KubeVolumes=none`.
+ * The unit's `StateDirectory=`, named volumes, and writable mounts of paths that survive a reboot. Each comes once. A
+ * container whose mounts cannot be read from the text counts as data.
  */
 export function findLocalData(options: readonly UnitOption[]): readonly LocalData[] {
-  const found = Object.entries(dataByKey).flatMap(([key, dataOf]) =>
-    serviceValues(options, key).flatMap(({ option, value }) => dataOf(value).map((data) => ({ option, ...data }))),
-  )
   const seen = new Set<string>()
-  return [...found, ...kubeData(options)].filter(({ text }) => !seen.has(text) && seen.add(text))
+  const unit = { options, variables: readVariables(options) }
+  return dataKinds
+    .flatMap(([keys, dataOf]) =>
+      keys
+        .flatMap((key) => serviceValues(options, key))
+        .flatMap(({ option, value }) => dataOf(value, unit).map((data) => ({ option, ...data }))),
+    )
+    .filter(({ text }) => !seen.has(text) && seen.add(text))
 }
 
-function kubeData(options: readonly UnitOption[]): readonly LocalData[] {
-  const plays = ['ExecStart', 'ExecStartPre']
-    .flatMap((key) => serviceValues(options, key))
-    .filter(({ value }) => value.includes('podman') && /\s(?:kube\s+play|play\s+kube)\s/.test(value))
-  if (plays.length === 0 || serviceValues(options, 'X-KubeVolumes').at(-1)?.value === 'none') return []
-  return plays.map(({ option }) => ({ option, text: 'volumes of its Kubernetes YAML' }))
-}
+type Found = Omit<LocalData, 'option'>
+type Unit = { readonly options: readonly UnitOption[]; readonly variables: UnitVariables }
 
-type Place = Omit<LocalData, 'option'>
+// `docker create` and `podman pod create` stand in ExecStartPre=, and a dump may be written when the service stops.
+const commandKeys = ['ExecStart', 'ExecStartPre', 'ExecStartPost', 'ExecStop', 'ExecStopPost']
 
-const dataByKey: Readonly<Record<string, (value: string) => readonly Place[]>> = {
-  StateDirectory: (value) => [{ text: `StateDirectory=${value}` }],
-  BindPaths: (value) => pathsOf(value).flatMap((bind) => mountedData(bind.split(':')[0])),
-  // Sandboxed units list their logs and caches here too.
-  ReadWritePaths: (value) =>
-    pathsOf(value).flatMap((path) => (/^(?:%[LC]|\/var\/(?:log|cache))(?:\/|$)/.test(path) ? [] : mountedData(path))),
-  ExecStart: containerData,
-  // `docker create` and `podman pod create` stand here, followed by a `start` in ExecStart=.
-  ExecStartPre: containerData,
-}
+/** The kinds of data: the keys of [Service] that declare one, and the data that a value of these keys declares. */
+const dataKinds: readonly (readonly [readonly string[], (value: string, unit: Unit) => readonly Found[]])[] = [
+  [['StateDirectory'], (value) => [{ text: `StateDirectory=${value}` }]],
+  [['BindPaths'], (value) => pathsOf(value).flatMap((bind) => mountedData(bind.split(':')[0]))],
+  [['ReadWritePaths'], (value) => pathsOf(value).flatMap((path) => (isLogOrCache(path) ? [] : mountedData(path)))],
+  [commandKeys, (command, unit) => (mayRunContainers(command) ? commandData(command, unit) : [])],
+]
+
+/** Sandboxed units list their logs and caches in `ReadWritePaths=` too. */
+const isLogOrCache = (path: string): boolean => /^(?:%[LC]|\/var\/(?:log|cache))(?:\/|$)/.test(path)
 
 const pathsOf = (value: string): readonly string[] =>
   wordsUntilError(value, quotedWordSyntax).words.map((word) => word.replace(/^[-+]+/, ''))
 
-function containerData(command: string): readonly Place[] {
-  return findContainerRunCommands(command, ['run', 'create']).flatMap(({ client, options, image }) =>
-    // After an unknown flag without a value, the value of `-v` is taken for the image.
-    [...options, image].flatMap((word, at, words) => {
-      const [, flag, attached] = /^(--volume(?==|$)|--mount(?==|$)|-[dit]*v)=?(.*)$/s.exec(word) ?? []
-      if (flag === undefined) return []
-      const spec = attached || (words[at + 1] ?? '')
-      const source = flag === '--mount' ? writableMountSource(spec) : writableVolumeSource(spec)
-      return mountedData(source).map((data) => ({ ...data, client }))
-    }),
-  )
+const commandData = (command: string, unit: Unit): readonly Found[] => [
+  ...findContainerRunCommands(command, ['run', 'create']).flatMap((run) => containerData(run, unit.variables)),
+  ...kubeData(command, unit),
+  ...composeData(command),
+  ...existingContainerData(command, unit),
+]
+
+/** `apply` writes `X-KubeVolumes=none` if it has seen that the YAML has no volumes. */
+function kubeData(command: string, { options }: Unit): readonly Found[] {
+  const plays = command.includes('podman') && /\s(?:kube\s+play|play\s+kube)\s/.test(command)
+  if (!plays || serviceValues(options, 'X-KubeVolumes').at(-1)?.value === 'none') return []
+  return [{ opaque: 'kube', text: 'volumes of its Kubernetes YAML' }]
+}
+
+/** The `opaque` of the data of a unit that runs Compose. */
+export const composeDataWord = 'compose'
+
+function composeData(command: string): readonly Found[] {
+  const isCompose =
+    /(?:^[-@:+!]*|[\s"'/;&])(?:docker|podman)-compose["']?\s/.test(command) ||
+    findContainerRunCommands(command, ['compose']).length > 0
+  if (!isCompose || !/\s(?:up|run|create|start|restart)(?![^\s"';&])/.test(command)) return []
+  return [{ opaque: composeDataWord, text: 'volumes of its Compose project' }]
+}
+
+/** A container that the unit starts, but does not create, has been created on the machine with unknown mounts. */
+function existingContainerData(command: string, { options }: Unit): readonly Found[] {
+  const [start] = findContainerRunCommands(command, ['start'])
+  const creates = ({ value }: { readonly value: string }): boolean =>
+    findContainerRunCommands(value, ['run', 'create']).length > 0
+  if (start === undefined || commandKeys.some((key) => serviceValues(options, key).some(creates))) return []
+  return [{ opaque: 'container', text: 'the container that it starts' }]
+}
+
+const isVariable = (word: string): boolean => /^\$\$?(?:\w+|\{\w+\})$/.test(word)
+
+/** The mounts of one container, and a variable that stands among its options and may hold further mounts. */
+function containerData(run: ContainerRunCommand, variables: UnitVariables): readonly Found[] {
+  // systemd splits `$NAME` into words, but not `${NAME}`.
+  const mayBeOptions = (word = ''): boolean => isVariable(word) && (run.isInScript || !word.includes('{'))
+  const words = [...run.options, run.image, ...run.args].flatMap((word, at, all) => {
+    const isValueOfFlag = countArgsBeforeImage([all[at - 1] ?? '', word]) === 2
+    if (isValueOfFlag || !mayBeOptions(word)) return word
+    const value = variables.expand(word)
+    const known = value === word ? [] : wordsUntilError(value, quotedWordSyntax).words
+    return variables.isKnown(word) ? known : [...known, word]
+  })
+  const imageAt = countArgsBeforeImage(words)
+  const [image = '', ...args] = words.slice(imageAt)
+  const mounts = words.flatMap((word, at) => {
+    const [, flag, attached] = /^(--(?:volume|mount|volumes-from)(?==|$)|-[dit]*v)=?(.*)$/s.exec(word) ?? []
+    if (flag === undefined) return []
+    const spec = attached || (words[at + 1] ?? '')
+    // After a variable or an unknown flag, another word is taken for the image. But the program may have a `-v` too.
+    const isOfProgram = at > imageAt && flag.endsWith('v') && !spec.includes(':/')
+    return isOfProgram ? [] : mountData(flag, spec, variables).map((data) => ({ ...data, client: run.client }))
+  })
+  return mayBeOptions(image) && args.length > 0 ? [...mounts, { opaque: image, text: `mounts in ${image}` }] : mounts
+}
+
+function mountData(flag: string, written: string, variables: UnitVariables): readonly Found[] {
+  if (isVariable(written) && !variables.isKnown(written)) return [{ opaque: written, text: written }]
+  const spec = isVariable(written) ? variables.expand(written) : written
+  if (flag !== '--volumes-from')
+    return mountedData(flag === '--mount' ? writableMountSource(spec) : writableVolumeSource(spec))
+  const [container = '', modes = ''] = spec.split(':')
+  return modes.split(',').includes('ro') ? [] : [{ opaque: container, text: `volumes of the container ${container}` }]
 }
 
 /** Parses `SOURCE:TARGET[:OPTIONS]`. podman's option `O` is an overlay, whose changes end with the container. */
@@ -95,7 +159,7 @@ export const canHoldData = (source: string): boolean =>
   source.includes('/../') ||
   !(source === '' || volatile.test(source) || systemPaths.some((pattern) => pattern.test(simplifyPath(source))))
 
-function mountedData(source = ''): readonly Place[] {
+function mountedData(source = ''): readonly Found[] {
   if (!canHoldData(source)) return []
   return [{ source, text: /^(?:\w|%[nNpi])[^/]*$/.test(source) ? `volume ${source}` : source }]
 }

@@ -11,6 +11,10 @@ export type ContainerRunCommand = {
   readonly options: readonly string[]
   /** The image as written; empty if it is missing. */
   readonly image: string
+  /** The words after the image. In a script, they include the commands that follow. */
+  readonly args: readonly string[]
+  /** A shell runs the command, and splits the value of any variable into words. */
+  readonly isInScript: boolean
 }
 
 export const isContainerClient = (program: string): boolean => /^(?:\S*\/)?(?:docker|podman|nerdctl)$/.test(program)
@@ -52,9 +56,10 @@ export function findContainerRunCommands(
   const { words } = wordsUntilError(value, relaxedEscapeWordSyntax)
   const withoutData = value.replace(clientAsData, 'data')
   const unmarked = withoutData === value ? words : wordsUntilError(withoutData, relaxedEscapeWordSyntax).words
-  return words.flatMap((word, index) => {
+  return words.flatMap((word, index): readonly ContainerRunCommand[] => {
     if (word !== unmarked[index]) return []
-    if (/\s/.test(word)) return word === value ? [] : findContainerRunCommands(word, verbs)
+    if (/\s/.test(word))
+      return word === value ? [] : findContainerRunCommands(word, verbs).map((run) => ({ ...run, isInScript: true }))
     const client = word.replace(/^[-@:+!]*/, '')
     if (!isContainerClient(client)) return []
     const more = words.slice(index + 1)
@@ -67,7 +72,8 @@ export function findContainerRunCommands(
     const rest = more.slice(run + 1)
     const count = countArgsBeforeImage(rest)
     const hasGlobalOptions = more[0]?.startsWith('-') === true
-    return [{ client, hasGlobalOptions, options: rest.slice(0, count), image: rest[count] ?? '' }]
+    const [image = '', ...args] = rest.slice(count)
+    return [{ client, hasGlobalOptions, options: rest.slice(0, count), image, args, isInScript: false }]
   })
 }
 

@@ -1,9 +1,16 @@
 /** What the cluster has already: networks to join, and data that a renamed service or directory must not lose. */
-import { type Problems } from '../problem.ts'
-import { type Mount } from '../load/mounts.ts'
-import { type Project } from '../load/load-project.ts'
-import { applicationKey, createdResourceName, findLocalData, readRequirements, type ClusterUnits } from '@cluster/unit-file/internal'
+
 import { getOrCreate, groupBy } from '@cluster/prelude'
+import {
+  applicationKey,
+  type ClusterUnits,
+  createdResourceName,
+  describeUnit,
+  readRequirements,
+} from '@cluster/unit-file/internal'
+import type { Project } from '../load/load-project.ts'
+import type { Mount } from '../load/mounts.ts'
+import type { Problems } from '../problem.ts'
 
 /** The labels that Compose gives each container. Programs such as Traefik read them, and so does this module. */
 export const composeLabels = { project: 'com.docker.compose.project', service: 'com.docker.compose.service' } as const
@@ -17,7 +24,7 @@ export function readDeployed(cluster: ClusterUnits, project: string) {
     const find = (prefix: string) => options.find(({ name, value }) => `${name}=${value}`.startsWith(prefix))?.value
     const [network, owner = unit] = [createdResourceName(options, 'network'), find(`${applicationKey}=`)]
     if (network !== undefined && owner !== project) foreignNetworks.set(network, owner)
-    const data = findLocalData(options).flatMap(({ source }) => source ?? [])
+    const data = describeUnit({ options }).data.declared.flatMap(({ source }) => source ?? [])
     for (const source of data) getOrCreate(writers, source, () => []).push(unit)
     const [of, service] = Object.values(composeLabels).map((label) => find(`Label=${label}=`)?.slice(label.length + 1))
     return of === undefined || service === undefined

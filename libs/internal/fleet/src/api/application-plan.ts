@@ -138,6 +138,7 @@ export async function planInCluster(
   const preferredMachines = survey?.preferredMachines
   const groups = plan.groups
     .map(data.withHomes)
+    .map((group) => data.withExcludedData(stored.name, group))
     .map(withHostPaths)
     .map((group): GroupPlan => (withoutRoom.has(group.name) ? { ...group, spare: 'no-room' } : group))
   if (isForced) return { ...plan, groups, preferredMachines }

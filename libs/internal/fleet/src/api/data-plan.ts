@@ -2,7 +2,7 @@
 
 import type { RefusalFact } from '@cluster/fleet-api'
 import { isPathWithin } from '@cluster/prelude'
-import { type GroupPlan, groupOf, isEligibleMachine, type Plan } from '@cluster/rollout'
+import { backupJobOf, type GroupPlan, groupOf, isEligibleMachine, type Plan } from '@cluster/rollout'
 import type { Unit } from '@cluster/scheduler'
 import {
   areKeptApart,
@@ -12,13 +12,17 @@ import {
   findInheritedData,
   indexDataCopies,
 } from '@cluster/scheduler/internal'
-import { findSharedInstanceData } from '@cluster/unit-file/internal'
+import { describeUnit, findSharedInstanceData, parseFleetName } from '@cluster/unit-file/internal'
+import { backupSetOf } from '../leader/backups/backup-queries.ts'
 import { backupRecordOf } from '../registry/backup-records.ts'
-import { type ClusterView, toSchedulerMachine } from '../registry/cluster-view.ts'
+import { type ClusterView, type RegistryUnit, toSchedulerMachine } from '../registry/cluster-view.ts'
 import { withCompanions } from '../registry/data-copies.ts'
 import { placementFactsOf } from '../registry/view-constraints.ts'
 
 const isCovered = (key: string, keys: readonly string[]): boolean => keys.some((outer) => isPathWithin(key, outer))
+
+const unnamedDataOf = (unit: RegistryUnit | undefined): readonly string[] =>
+  unit === undefined ? [] : describeUnit(unit).data.unnamed.map(({ name }) => name)
 
 /** @param after the cluster with the proposal's units, and with their predecessors unloaded */
 export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterView) {
@@ -87,7 +91,35 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
     return undefined
   }
 
+  /** A renamed unit finds its data by the place. Without one, it would get any machine. */
+  function checkUnnamedData(unit: Unit): RefusalFact | undefined {
+    const wanted = view.units.has(unit.name) ? [] : unnamedDataOf(after.units.get(unit.name))
+    if (wanted.length === 0) return undefined
+    const holders = plan.groups
+      .flatMap(({ name, instances }) => (removedGroups.has(name) ? instances : []))
+      .flatMap(({ unit: holder }) => {
+        const machine = view.records.home.get(holder)
+        const data = unnamedDataOf(view.units.get(holder)).find((name) => wanted.includes(name))
+        const isNamesake = parseFleetName(holder)?.instance === parseFleetName(unit.name)?.instance
+        return machine === undefined || data === undefined || !isNamesake ? [] : { holder, machine, data }
+      })
+    const isThere = ({ machine }: { readonly machine: string }): boolean =>
+      homeOf(unit.name) === machine || machine.startsWith(unit.requirements.machineId ?? '-')
+    const [first] = holders
+    return first === undefined || holders.some(isThere)
+      ? undefined
+      : { kind: 'data-unnamed', unit: unit.name, ...first }
+  }
+
   return {
+    /** Adds the data that the backups of a group leave out. */
+    withExcludedData(application: string, group: GroupPlan): GroupPlan {
+      if (group.backup === undefined) return group
+      const sets = group.instances.flatMap(({ unit }) => backupSetOf(after, backupJobOf(unit), application) ?? [])
+      const excluded = [...new Set(sets.flatMap((set) => set.excluded))]
+      return excluded.length === 0 ? group : { ...group, backup: { ...group.backup, excluded } }
+    },
+
     /** Adds the homes that units get from their data, and the data that they take over or give up. */
     withHomes: (group: GroupPlan): GroupPlan => ({
       ...group,
@@ -112,7 +144,8 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
     refusalOf(group: GroupPlan): RefusalFact | undefined {
       const found =
         checkInstances(group) ??
-        stickyUnitsOf(group).flatMap((unit) => newKeysOf(unit).flatMap((data) => checkCopies(unit, data) ?? []))[0]
+        stickyUnitsOf(group).flatMap((unit) => newKeysOf(unit).flatMap((data) => checkCopies(unit, data) ?? []))[0] ??
+        stickyUnitsOf(group).flatMap((unit) => checkUnnamedData(unit) ?? [])[0]
       return found && { ...found, source: group.source }
     },
 

@@ -53,6 +53,13 @@ function describe(refusal: RefusalFact, nameOf: MachineNamer): RefusalText {
         hint: `${unit} has other data on another machine: split the unit, or add --force to start empty`,
       }
     }
+    case 'data-unnamed': {
+      const { unit, holder, machine, data } = refusal
+      return {
+        text: `${unit} may start without the data that ${holder} has on ${machine} (${data})`,
+        hint: `first name that data in ${holder}, as with ReadWritePaths=, apply it, and then rename the unit; or add --force to start empty`,
+      }
+    }
     case 'data-in-use': {
       const { unit, holder, machine, data, owner } = refusal
       const removal = owner === undefined ? `fleetctl destroy ${holder}` : `remove it from the application ${owner}`

@@ -1,3 +1,4 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of unit files
 import { readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { assert, expect, it } from 'vitest'
 import { readBackupSet } from '../data/backup-set.ts'
@@ -45,6 +46,22 @@ it('files and sockets of the machine, and excluded places, are not saved', () =>
   const set = setOf({ 'db.service': service(`StateDirectory=shop\n${paths}`, fleet) })
   expect(set?.places).toEqual([{ place: { kind: 'state', name: 'shop' }, excludes: ['cache'] }])
   expect([set?.excluded, set?.keep]).toEqual([['path:/srv/media'], { hourly: 24, yearly: 2 }])
+})
+
+it('apply warns of a sticky companion whose data no line names', () => {
+  const files = { 'db.service': service('StateDirectory=a', 'Backup=daily') }
+  const warningsWith = (fleet: string) => {
+    const built = build({ ...files, 'files.service': service('', `MachineOf=db.service\n${fleet}`) })
+    return built.ok ? built.value.warnings.filter(({ message }) => message.includes('names no data')) : built.error
+  }
+  expect(warningsWith('Sticky=yes')).toMatchObject([{ severity: 'warning', path: 'files.service', line: 6 }])
+  expect(warningsWith('')).toEqual([])
+})
+
+it.each(['${UPLOADS}', 'unnamed:${UPLOADS}/'])('BackupExclude=%s leaves out a path in a variable', (word) => {
+  const lines = 'StateDirectory=a\nExecStartPre=/usr/bin/podman run -v ${UPLOADS}:/a localhost/init:1'
+  const set = setOf({ 'db.service': service(lines, `Backup=daily\nBackupExclude=${word}`) })
+  expect(set?.excluded).toEqual(['unnamed:${UPLOADS}'])
 })
 
 it('only the place of a job that has yet to run may be missing', () => {

@@ -1,7 +1,11 @@
 /** Adds an ordinary timer and a oneshot for each set of companions with `Backup=`. See docs/backups.md. */
-import { groupBy } from '@cluster/prelude'
+import { groupBy, isPathWithin } from '@cluster/prelude'
+import { dataOverlaps } from '@cluster/scheduler/internal'
 import {
+  dataKey,
   describeUnit,
+  isError,
+  type LocalData,
   parseCalendar,
   readBackupSettings,
   readFleetSettings,
@@ -9,11 +13,12 @@ import {
   readRequirements,
   secretsPlaceholder,
 } from '@cluster/unit-file/internal'
-import { backupJobOf, backupSecretName, excludesAny, isBackupUnit } from '../data/backup-set.ts'
+import { backupJobOf, backupSecretName, excludedKey, isBackupUnit } from '../data/backup-set.ts'
+import { isHomeUnit } from '../renames.ts'
 import { groupOf } from '../steps.ts'
 import { isFleetKey, isInstantiated } from './draft.ts'
 import type { PlacedDraft } from './placement.ts'
-import { errorAt, type LineFinder, type SourceProblem } from './problem.ts'
+import { errorAt, type LineFinder, type SourceLine, type SourceProblem, warningAt } from './problem.ts'
 
 type Context = { readonly lineOf: LineFinder; readonly problems: SourceProblem[] }
 
@@ -46,6 +51,7 @@ function backupUnitsOf(set: readonly PlacedDraft[], { lineOf, problems }: Contex
   const { name, options, path } = owner
   const { schedule = '' } = settingsOf(owner)
   const places = set.flatMap((draft) => describeUnit(draft).data.places)
+  const unnamed = set.flatMap((draft) => describeUnit(draft).data.unnamed.map((data) => ({ draft, ...data })))
   const excludes = set.flatMap((draft) => settingsOf(draft).excludes.map((word) => ({ draft, word })))
   const comparable = (draft: PlacedDraft): string => JSON.stringify({ ...settingsOf(draft), excludes: [] })
   if (parseCalendar(schedule) === undefined) {
@@ -55,7 +61,7 @@ function backupUnitsOf(set: readonly PlacedDraft[], { lineOf, problems }: Contex
     const remedy = 'write a template with one instance for each machine, or a timer of your own'
     refuse(owner, 'Backup', 'Backup= cannot be used with Global=, because each machine has other data', remedy)
   } else if (places.length === 0) {
-    const remedy = 'name its data with StateDirectory=, a volume or a mounted path, or remove the line'
+    const remedy = 'name its data with StateDirectory=, ReadWritePaths=, a volume or a mounted path, or remove the line'
     refuse(owner, 'Backup', `${name} and its companions have no data that Backup= could save`, remedy)
   } else if (!owner.isAnchored || readFleetSettings(name, options).sticky === false) {
     const message = 'Backup= cannot be used with Sticky=no: after a move it would save an empty directory'
@@ -71,11 +77,24 @@ function backupUnitsOf(set: readonly PlacedDraft[], { lineOf, problems }: Contex
     const message = `${other.name} shares a machine with ${name}, so they have one backup, but their settings differ`
     refuse(other, 'Backup', message, `keep the Backup lines only in ${path}`)
   }
-  for (const { draft, word } of excludes.filter(({ word }) => !excludesAny(word, places))) {
+  const keys = [...places.map(dataKey), ...unnamed.map((data) => data.name)]
+  const namesData = (word: string): boolean => keys.some((key) => dataOverlaps(key, excludedKey(word)))
+  for (const { draft, word } of excludes.filter(({ word }) => !namesData(word))) {
     const remedy = 'write the name of a volume, or a path on the machine that the unit keeps data in'
     refuse(draft, 'BackupExclude', `BackupExclude=${word} names no data of ${name} or its companions`, remedy)
   }
-  if (problems.length > before) return []
+  for (const { draft, name: key, writtenName, declared } of unnamed) {
+    if (excludes.some(({ word }) => isPathWithin(key, excludedKey(word)))) continue
+    const message = `Backup= cannot save this data, because only the machine knows where it is: ${declared.text}`
+    const exclude = `add BackupExclude=${writtenName} to [X-Fleet]`
+    const remedy =
+      declared.opaque === undefined
+        ? `write the whole path or the volume's name in this line; to leave the data out, ${exclude}`
+        : `name the directories to save with ReadWritePaths=; to leave the rest out, ${exclude}`
+    problems.push(errorAt(lineOfData(draft, declared, lineOf), message, remedy))
+  }
+  problems.push(...set.filter(hasOnlyUndeclaredData).map((draft) => warnOfUndeclaredData(draft, lineOf)))
+  if (problems.slice(before).some(isError)) return []
 
   const job = backupJobOf(name)
   const timer = job.replace(/service$/, 'timer')
@@ -91,6 +110,24 @@ function backupUnitsOf(set: readonly PlacedDraft[], { lineOf, problems }: Contex
     { ...added, name: job, options: readOptionsOrEmpty(serviceText(peer)) },
     { ...added, name: timer, options: readOptionsOrEmpty(timerText(peer, schedule)) },
   ]
+}
+
+/** Finds the variable or path in the user's file, or else the key: the command of a Quadlet file is generated. */
+function lineOfData(draft: PlacedDraft, { option, source, opaque }: LocalData, lineOf: LineFinder): SourceLine {
+  const word = source ?? (opaque?.startsWith('$') ? opaque : undefined)
+  return lineOf(draft, word ?? `${option.name}=`)
+}
+
+/** Whether the user has written `Sticky=yes` for a program whose data no line declares. */
+function hasOnlyUndeclaredData(draft: PlacedDraft): boolean {
+  const { data, createsResource } = describeUnit(draft)
+  return draft.staysWithData && data.declared.length === 0 && !createsResource && !isHomeUnit(draft.name)
+}
+
+function warnOfUndeclaredData(draft: PlacedDraft, lineOf: LineFinder): SourceProblem {
+  const message = `${draft.name} is sticky but names no data, so backups and moves copy nothing of it`
+  const remedy = 'name its data with StateDirectory= or ReadWritePaths=, or remove the line if it has none'
+  return warningAt(lineOf(draft, 'Sticky='), message, remedy)
 }
 
 // The agent tells the program what to save, so this text does not change with the data.

@@ -5,6 +5,7 @@ import { checkUnit } from '@cluster/unit-file'
 import {
   applicationKey,
   type ClusterUnits,
+  composeDataWord,
   describeUnit,
   findLoadOnlyUnits,
   findSourceLine,
@@ -99,6 +100,7 @@ function build(source: RevisionSource, { usesArchives }: { readonly usesArchives
     ...read.drafts.flatMap((draft) => [
       ...checkSecretNames(draft, lineOf),
       ...checkVariables(usableName, draft, lineOf),
+      ...warnOfCompose(draft, lineOf),
     ]),
   )
   if (read.drafts.length === 0 && ![...read.problems, ...read.unusable].some(isError)) problems.push(noUnits(source))
@@ -166,6 +168,17 @@ function noUnits({ name, files, only }: RevisionSource): SourceProblem {
   return only === undefined
     ? errorAt(wholeDirectory, 'there is no unit file in this directory', remedy)
     : errorAt({ path: only, line: 1 }, 'it is not a unit file', remedy)
+}
+
+/** Says why a unit that runs Compose becomes sticky, unless its file has decided that. */
+function warnOfCompose(draft: Draft, lineOf: LineFinder): readonly SourceProblem[] {
+  const { declared, policy } = describeUnit(draft).data
+  const compose = declared.find(({ opaque }) => opaque === composeDataWord)
+  if (compose === undefined || !policy.isUnprotected) return []
+  const message = 'the volumes of a Compose project are not in this unit, so it counts as having data'
+  const remedy =
+    'deploy the directory of its compose.yaml with "fleetctl apply" instead; or add Sticky=yes to [X-Fleet], or Sticky=no if it has no data'
+  return [warningAt(lineOf(draft, `${compose.option.name}=`), message, remedy)]
 }
 
 const refuseGeneratedKeys = (draft: Draft, lineOf: LineFinder): readonly SourceProblem[] =>

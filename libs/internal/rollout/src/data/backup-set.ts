@@ -1,6 +1,5 @@
 /** The data that one snapshot covers: that of a unit with `Backup=` and of all its companions. See docs/backups.md. */
 import { isPathWithin } from '@cluster/prelude'
-import { dataOverlaps } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file/internal'
 import {
   type DataPlace,
@@ -9,6 +8,7 @@ import {
   describeUnit,
   parseFleetName,
   readBackupSettings,
+  unnamedDataName,
 } from '@cluster/unit-file/internal'
 import * as v from 'valibot'
 import type { Stored } from '../facts/fact.ts'
@@ -51,7 +51,7 @@ export const backupSetSchema = v.object({
   writers: names,
   /** No place lies inside another. */
   places: v.array(backedUpPlaceSchema),
-  /** The names of the places that `BackupExclude=` leaves out as a whole. */
+  /** The names of the places that `BackupExclude=` leaves out as a whole, and of the data that has no known place. */
   excluded: names,
   /** A calendar expression. */
   schedule: v.string(),
@@ -114,6 +114,9 @@ export function readBackupSet(
       create: creations.find(({ volume }) => `volume:${volume}` === key)?.argv,
     }),
   )
+  const excluded = uses.filter(({ key }) => isExcluded(key)).map(({ place }) => dataName(place))
+  // `apply` refuses unnamed data without `BackupExclude=`, but a companion may come from elsewhere.
+  const unnamed = members.flatMap((member) => describeUnit(member).data.unnamed.map(({ name }) => name))
   const { unit, schedule, mode, keep, pauseMs } = owner
   return {
     application,
@@ -122,7 +125,7 @@ export function readBackupSet(
     units: members.map(({ name }) => name),
     writers: [...new Set(included.map(({ member }) => member.name))],
     places,
-    excluded: [...new Set(uses.filter(({ key }) => isExcluded(key)).map(({ place }) => dataName(place)))],
+    excluded: [...new Set([...excluded, ...unnamed])],
     schedule,
     mode,
     keep,
@@ -130,13 +133,10 @@ export function readBackupSet(
   }
 }
 
-/** The `dataKey` of a word of `BackupExclude=`: a path, a volume, or a name as `fleetctl data list` prints it. */
+/** The key of a word of `BackupExclude=`: a path, a volume, a variable, or a name as `fleetctl data list` prints it. */
 export function excludedKey(word: string): string {
   const text = word.replace(/^path:|\/+$/g, '')
-  if (text.startsWith('/')) return dataKey({ kind: 'path', path: text } satisfies DataPlace)
-  return /^(?:volume|state):/.test(text) ? text : `volume:${text}`
+  if (/^(?:volume|state|unnamed):/.test(text)) return text
+  if (text.includes('$')) return unnamedDataName(text)
+  return text.startsWith('/') ? dataKey({ kind: 'path', path: text } satisfies DataPlace) : `volume:${text}`
 }
-
-/** Whether a word of `BackupExclude=` names one of these places, a path inside one, or a directory around one. */
-export const excludesAny = (word: string, places: readonly DataPlace[]): boolean =>
-  places.map(dataKey).some((key) => dataOverlaps(key, excludedKey(word)))
