@@ -151,7 +151,7 @@ export function proposeRollback(
   // A paused revision is not current: its rollback must not wait for `promote`.
   const isThere =
     application?.state !== 'paused' && !leavesFailedRestart(application, number) && isCurrent(stored, revision)
-  const listed = (names: string[]) => (names.length === 0 ? undefined : names)
+  const listed = (names: string[]) => (names.length === 0 ? undefined : [...new Set(names)])
   const changed = revisionSecrets(target).filter((each) => secrets.get(each.name)?.version !== each.version)
   const keptSecrets = listed([...new Set(changed.map((each) => each.name))].sort())
   if (isThere) return ok({ revision: wantedRevision(stored) ?? revision, scale, keptSecrets })

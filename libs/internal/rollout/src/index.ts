@@ -126,7 +126,7 @@ export {
   refusalFacts,
 } from './facts/refusal.ts'
 export { type Blocker, describeWait, type StepWait, stepWaitSchema, type Wait, waitSchema } from './facts/wait.ts'
-export { findDowngrades, keptAfterFailure, withKeptGroups } from './kept-groups.ts'
+export { findDowngrades, keptAfterFailure, type UnitTexts, withKeptGroups } from './kept-groups.ts'
 export { mayGatherAdditions, onlyAdds } from './name-growth.ts'
 export {
   declaredPorts,

@@ -25,7 +25,18 @@ import { groupOf } from './steps.ts'
 type Options = readonly UnitOption[]
 
 /** The units that the cluster has, by name. */
-export type UnitTexts = ReadonlyMap<string, { readonly options: Options; readonly targetState?: string | undefined }>
+export type UnitTexts = ReadonlyMap<string, StoredTexts>
+
+type StoredTexts = {
+  readonly options: Options
+  readonly targetState?: string | undefined
+  /** The other texts that single machines have while an update of a global unit is under way or has failed. */
+  readonly machineOptions?: readonly Options[] | undefined
+}
+
+/** The texts of single machines that may have converted the data on those machines. */
+const guardedMachineOptions = (unit: StoredTexts | undefined): readonly Options[] =>
+  unit?.machineOptions?.filter((options) => guardsData({ options })) ?? []
 
 /** A group as the cluster has it. `from` is the newest revision with that text, unless it has left the history. */
 type KeptGroup = {
@@ -50,7 +61,8 @@ export const keptForData = (stored: StoredApplication, units: UnitTexts, base: R
 
 /**
  * The groups that revision `to` would start on data that a later revision has given to another program. They cannot be
- * kept, because that program has another name (`writer`), or has been removed.
+ * kept, because that program has another name (`writer`), has been removed, or has reached only some machines of a global
+ * unit.
  */
 export function findDataTakeovers(
   stored: StoredApplication,
@@ -63,6 +75,10 @@ export function findDataTakeovers(
   const isWanted = (name: string) => byGroup.get(name)?.some(([, { targetState }]) => targetState !== 'inactive')
   const later = newestFirst(stored).flatMap(({ number, revision }) => (number > to ? [revision.groups] : []))
   return groups.flatMap((group) => {
+    const isPartlyAhead = byGroup
+      .get(group.name)
+      ?.some(([name, unit]) => guardedMachineOptions(unit).some((has) => isDowngrade(has, optionsOf(group, name))))
+    if (isPartlyAhead) return { group: group.name, writer: group.name }
     // An operator may have started the group again beside its successor. It then waits for the data to be free.
     const candidates = isWanted(group.name)
       ? later.flatMap((all) =>
@@ -138,7 +154,9 @@ function findKeptGroups(
   return [...groupBy(own, ([unit]) => groupOf(unit))].flatMap(([name, all]) => {
     const old = olds.get(name)
     // The instances of a template share their options, so each text is examined once.
-    const distinct = new Map(all.map(([unit, { options }]) => [options, unit]))
+    const distinct = new Map(
+      all.flatMap(([unit, texts]) => [...guardedMachineOptions(texts), texts.options].map((has) => [has, unit])),
+    )
     const ahead = [...distinct].filter(([has, unit]) => stays(has, old && optionsOf(old, unit)))
     const [has] = ahead[0] ?? []
     if (has === undefined) return []
@@ -154,7 +172,8 @@ function findKeptGroups(
 /** An instance with data that the update has not reached keeps its text too: the way back must not upgrade it. */
 function withLaggingInstances(group: RevisionGroup, stored: StoredApplication, units: UnitTexts): RevisionGroup {
   const lagging = groupInstances(group, stored.application?.scale ?? {}).flatMap(({ name }) => {
-    const [has, instance] = [units.get(name)?.options, parseFleetName(name)?.instance]
+    const [unit, instance] = [units.get(name), parseFleetName(name)?.instance]
+    const has = guardedMachineOptions(unit)[0] ?? unit?.options
     return has && instance && isDowngrade(has, optionsOf(group, name)) ? { instance, text: renderOptions(has) } : []
   })
   if (lagging.length === 0) return group

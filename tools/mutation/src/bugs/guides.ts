@@ -43,7 +43,7 @@ export const guideBugs: readonly PlantedBug[] = [
     about: 'a group with AutoRollback=no is rolled back',
     promise: ['docs/deploying.md', 'is not rolled back, because the new version may have changed the data'],
     file: 'libs/internal/rollout/src/planner/application-context.ts',
-    find: 'settingsOf(spec.text).autoRollback && !wasTakenOver',
+    find: 'allowsAutoRollback(spec) && !wasTakenOver',
     replace: '!wasTakenOver',
     test: ['libs/internal/rollout/test/update.test.ts', 'leaves a group with AutoRollback=no as it is'],
   },

@@ -25,8 +25,8 @@ export const invariantBugs: readonly PlantedBug[] = [
     about: 'a failed update halts instead of rolling back',
     promise: ['README.md', 'rolls back a bad version'],
     file: 'libs/internal/rollout/src/planner/application-context.ts',
-    find: '.autoRollback && !wasTakenOver',
-    replace: '.autoRollback && wasTakenOver',
+    find: '(spec) && !wasTakenOver',
+    replace: '(spec) && wasTakenOver',
     test: ['libs/internal/rollout/test/update.test.ts', 'goes back for the changed instances only'],
   },
   {

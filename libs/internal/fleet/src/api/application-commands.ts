@@ -42,6 +42,7 @@ import type { NamedBackupRecord } from '../registry/backup-records.ts'
 import type { ClusterFeature } from '../registry/cluster-features.ts'
 import { featuresOfUnits } from '../registry/cluster-version.ts'
 import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
+import { withMachineOptions } from '../registry/machine-view.ts'
 import type { IndexedSecret } from '../registry/secret-codecs.ts'
 import { effectiveVersions, findVersion, nextVersion, versionsForRollback } from '../secrets/versions.ts'
 import { runYielding } from '../yielding.ts'
@@ -128,7 +129,9 @@ export const commitApplication: RouteHandler<'commitApplication'> = async (conte
 
 export const rollBackApplication: RouteHandler<'rollBackApplication'> = async (context, call) => {
   const { to, downgrade, ...options } = call.input
-  const propose = ofExisting((stored, { units }, secrets) => proposeRollback(stored, units, to, secrets, downgrade))
+  const propose = ofExisting((stored, view, secrets) =>
+    proposeRollback(stored, withMachineOptions(view), to, secrets, downgrade),
+  )
   const versionsOf: Command['versionsOf'] = (index, stored) => versionsForRollback(index, stored, to)
   const committed = await commitCommand(context, call, { propose, versionsOf, action: 'submit', ...options })
   if (!committed.ok) return committed.error
@@ -186,8 +189,8 @@ export async function commitLoginRemoval(
 const secretNotNamed = errorReply(404, 'no unit names the secret')
 
 const secretCommand = (names: readonly string[], isForced: boolean | undefined): Command => ({
-  propose(stored, { units }, secrets) {
-    const proposal = proposeSecretChange(stored, units, names, secrets)
+  propose(stored, view, secrets) {
+    const proposal = proposeSecretChange(stored, withMachineOptions(view), names, secrets)
     return proposal === undefined ? err(secretNotNamed) : ok({ proposal })
   },
   action: 'secret',
@@ -397,7 +400,7 @@ async function writeProposal(
     ...record,
     stopped: action === 'submit' ? stoppedUnits(plan) : [],
     preferredMachines: plan.preferredMachines,
-    isDataTakenOver: isGoodDataTakenOver(stored, view.units),
+    isDataTakenOver: isGoodDataTakenOver(stored, withMachineOptions(view)),
   })
   // Also for the same content again, which repairs a cluster that has lost files. A new secret or count needs none.
   const needsFiles = content !== undefined || proposal.cause?.kind === 'rollback'

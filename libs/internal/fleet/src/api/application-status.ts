@@ -22,6 +22,7 @@ import {
 } from '@cluster/rollout'
 import { hashOptions, parseFleetName, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { type ClusterView, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
+import { withMachineOptions } from '../registry/machine-view.ts'
 import { unitStatusOn } from '../registry/unit-statuses.ts'
 import { forEachYielding, runYielding, type YieldingComputation } from '../yielding.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
@@ -182,7 +183,8 @@ export function* describeApplication(
   }
 }
 
-function groupsLeftAhead(stored: StoredApplication, { units }: ClusterView) {
+function groupsLeftAhead(stored: StoredApplication, view: ClusterView) {
+  const units = withMachineOptions(view)
   const listed = (groups: readonly string[]) => (groups.length === 0 ? undefined : groups)
   return {
     kept: listed(keptAfterFailure(stored, units).map(({ group }) => group.name)),

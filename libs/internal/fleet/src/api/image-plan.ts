@@ -27,6 +27,7 @@ import {
 } from '@cluster/unit-file/internal'
 import { findImageTags, findRunTags, findUnitImages, providesOwnImages, withImageDigests } from '@cluster/unit-manager'
 import { type ClusterView, toSchedulerMachine } from '../registry/cluster-view.ts'
+import { withMachineOptions } from '../registry/machine-view.ts'
 
 export type PlannedImage = NonNullable<ApplicationPlan['images']>[number]
 
@@ -120,13 +121,11 @@ function digestsOf(group: Pick<RevisionGroup, 'name' | 'text' | 'instances'>): D
 }
 
 /** What each group runs or is about to get. That includes a group that a rollback has left ahead, or that is taken over. */
-function findKnownDigests(
-  stored: StoredApplication,
-  { units }: ClusterView,
-  next: Revision,
-): ReadonlyMap<string, Digests> {
+function findKnownDigests(stored: StoredApplication, view: ClusterView, next: Revision): ReadonlyMap<string, Digests> {
+  const { units } = view
   const wanted = stored.application?.state === 'destroying' ? undefined : wantedRevision(stored)
-  const groups = wanted === undefined ? [] : withKeptGroups(wanted, keptAfterFailure(stored, units)).groups
+  const groups =
+    wanted === undefined ? [] : withKeptGroups(wanted, keptAfterFailure(stored, withMachineOptions(view))).groups
   const known = new Map(groups.map((group) => [group.name, digestsOf(group)]))
   const added = new Set(next.groups.flatMap(({ name }) => (known.has(name) ? [] : name)))
   for (const { name: unit, text, targetState } of added.size === 0 ? [] : units.values()) {

@@ -2,6 +2,9 @@
  * During an update, `job/N/text-MACHINE` gives a global unit another text on one machine. These functions apply that
  * key, so that other code finds the right text in `units`. Pure.
  */
+
+import { groupBy } from '@cluster/prelude'
+import type { UnitTexts } from '@cluster/rollout'
 import { readPlacementSettings } from '@cluster/scheduler/internal'
 import { readRequirements } from '@cluster/unit-file/internal'
 import type { ClusterView, RegistryUnit } from './cluster-view.ts'
@@ -22,6 +25,20 @@ export function unitOnMachine(view: TextsView, name: string, machine: string): R
   const requirements = { ...readRequirements(name, text.options), global: true }
   const settings = readPlacementSettings(name, text.options)
   return { ...unit, ...text, hash, requirements, settings, needs: settings?.needs, priority: settings?.priority }
+}
+
+/** The units, each global one with the other texts that its machines have. A rollback must know those too. */
+export function withMachineOptions(view: TextsView): UnitTexts {
+  if (view.records.machineText.size === 0) return view.units
+  const byUnit = groupBy(view.records.machineText, ([path]) => path.slice(0, path.indexOf('/')))
+  const changed = [...byUnit].flatMap(([name, paths]) => {
+    const unit = view.units.get(name)
+    if (unit?.requirements.global !== true) return []
+    const hashes = new Set(paths.flatMap(([, hash]) => (hash === unit.hash ? [] : hash)))
+    const machineOptions = [...hashes].flatMap((hash) => view.unitTexts.get(hash) ?? []).map(({ options }) => options)
+    return [[name, { ...unit, machineOptions }] as const]
+  })
+  return new Map([...view.units, ...changed])
 }
 
 /**

@@ -1,4 +1,4 @@
-import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
+import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { assert, expect, it } from 'vitest'
 import { buildRevision } from './build-revision.ts'
 import { createSourceTree } from './source-tree.ts'

@@ -9,7 +9,7 @@ import type { StepCause } from '../facts/cause.ts'
 import type { Revision } from '../revision.ts'
 import { type GroupSpec, type ParsedRevision, parseRevision } from './parsed-revision.ts'
 import type { Round } from './round.ts'
-import { needsStep, settingsOf } from './unit-text.ts'
+import { allowsAutoRollback, needsStep, settingsOf } from './unit-text.ts'
 
 /** The content of an application's newest revision and of its good one. */
 export type Contents = { readonly last: ParsedRevision; readonly good: ParsedRevision | undefined }
@@ -127,5 +127,5 @@ export function mayRollBack({ application, contents }: ApplicationContext, group
   const spec = contents.last.groups.get(group)
   if (spec === undefined) return true
   const wasTakenOver = revisions.some(({ number, takenOver }) => number > good && takenOver?.includes(group))
-  return settingsOf(spec.text).autoRollback && !wasTakenOver
+  return allowsAutoRollback(spec) && !wasTakenOver
 }

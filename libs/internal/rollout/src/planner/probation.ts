@@ -10,7 +10,7 @@ import { endOf } from './instance-timer.ts'
 import { hasPassed, type Instance, isStopped, storedFailure } from './instances.ts'
 import type { ParsedRevision } from './parsed-revision.ts'
 import { earliestAfter, type Round } from './round.ts'
-import { isJob, needsStep, settingsOf } from './unit-text.ts'
+import { allowsAutoRollback, hasData, isJob, needsStep, settingsOf } from './unit-text.ts'
 
 /** Lower than in an update, because this verdict stops nothing, and is taken back if the revision recovers. */
 const crashesMax = 2
@@ -104,7 +104,7 @@ const isUntried = ({ cluster }: Round, group: GroupProgress): boolean =>
 /** An automatic rollback would start the removed unit again, on data that a successor may have changed. */
 const removesData = (good: ParsedRevision, last: ParsedRevision): boolean =>
   [...good.groups.values()].some(
-    ({ name, text }) => !last.groups.has(name) && (settingsOf(text).sticky === true || !settingsOf(text).autoRollback),
+    (group) => !last.groups.has(group.name) && (hasData(group) || !allowsAutoRollback(group)),
   )
 
 /**

@@ -36,6 +36,19 @@ export const settingsOf = ({ options }: Pick<UnitText, 'options'>): FleetSetting
 export const guardsData = (text: Pick<UnitText, 'options'>): boolean =>
   describeUnit(text).data.policy.guardsDowngrade && !settingsOf(text).autoRollback
 
+/** The texts of a group. An instance with a file of its own may have data that its template lacks. */
+type GroupTexts = { readonly text: UnitText; readonly instances: ReadonlyMap<string, UnitText> }
+
+const textsOf = ({ text, instances }: GroupTexts): readonly UnitText[] => [...new Set([text, ...instances.values()])]
+
+/** Whether every text of a group says `AutoRollback=yes`. */
+export const allowsAutoRollback = (group: GroupTexts): boolean =>
+  textsOf(group).every((text) => settingsOf(text).autoRollback)
+
+/** Whether any text of a group has data, whatever its `AutoRollback=` says. */
+export const hasData = (group: GroupTexts): boolean =>
+  textsOf(group).some((text) => describeUnit(text).data.policy.guardsDowngrade)
+
 /** Whether an instance needs a step to get from one text to the other. An unknown text counts as different. */
 export function needsStep(before: UnitText | undefined, after: UnitText): boolean {
   if (before === undefined) return true
