@@ -45,6 +45,10 @@ const serverSettings = ({ maybe }: Draw): string =>
 const databaseSettings = ({ maybe }: Draw): string =>
   `Restart=always ${maybe(0.8, 'replay=5', 'replay=45')} ${maybe(0.9, 'ReadyTimeoutSec=20')} ${maybe(0.5, 'stop=3')} ${maybe(0.6, 'DrainSec=0')}`
 
+/** With an env file, which may override the variable, only the machine knows the volume. */
+const volumeInVariable = ({ maybe }: Draw, envFileChance = 0.6): string =>
+  `Volume=\${DATA}:/data Environment=DATA=photos ${maybe(envFileChance, 'EnvironmentFile=-/etc/default/photos')}`
+
 const updateSettings = ({ maybe, pick }: Draw): string =>
   [
     `Replicas=${pick(1, 2, 2, 3, 3, 4)}`,
@@ -115,6 +119,9 @@ function application(draw: Draw): Folder {
         `Replicas=${pick(2, 4)} Port=auto StateDirectory=${pick('q', 'q-%i', 'q-%i')}`,
         databaseSettings(draw),
       ),
+    chance(0.15) && file('shop/photos.service', 'database', volumeInVariable(draw), 'Port=82', databaseSettings(draw)),
+    chance(0.15) &&
+      file('shop/spool.service', 'database', 'Global=true StateDirectory=spool Port=25', databaseSettings(draw)),
   ]
   return { name: 'shop/', deployment: 'apply', files: files.flatMap((each) => each || []) }
 }
@@ -177,12 +184,14 @@ function folderWithBackups(draw: Draw): Folder {
     file(path, 'database', data, databaseSettings(draw), backupSettings(draw))
   const db = saved('shop/db.service', 'StateDirectory=shop Port=5432')
   const uploads = file('shop/files.service', 'database', 'StateDirectory=uploads Port=81 MachineOf=db.service')
+  const photos = file('shop/photos.service', 'database', volumeInVariable(draw, 0.2), 'Port=82 MachineOf=db.service')
   const [dump, timer] = timedJob(draw, 'shop/dump', 'service')
   const queue = saved('shop/queue@.service', `Replicas=${pick(2, 3)} MaxUnavailable=1 Port=auto StateDirectory=q-%i`)
   const files = [
     pick(
       [db],
       [db, uploads],
+      [db, photos],
       [db, dump && { ...dump, settings: `${dump.settings} MachineOf=db.service` }, timer],
       [queue],
       [db, queue],

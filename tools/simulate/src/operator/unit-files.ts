@@ -5,10 +5,14 @@ import type { Settings } from './script.ts'
 /** The one simulated program. Its flags, the settings in lower case, say how it behaves. */
 export const programPath = '/usr/bin/workload'
 
+const image = 'example.org/workload:1'
+
 /** Keys that are not listed belong to `[X-Fleet]`. */
 const keysBySection = {
   Unit: ['After', 'BindsTo', 'ConditionPathExists'],
   Service: [
+    'Environment',
+    'EnvironmentFile',
     'ExecStart',
     'ExecReload',
     'RemainAfterExit',
@@ -42,11 +46,15 @@ export const sectionOf = (key: string): string | undefined =>
 
 export function renderUnitFile(path: string, settings: Settings): string {
   if (path.endsWith('.volume')) return '[Volume]\n'
-  const given = givenOf(settings)
+  const isService = path.endsWith('.service')
+  // A service with `Volume=` runs its program in a container.
+  const volume = isService ? settings['Volume'] : undefined
+  const given = givenOf(settings).filter(([key]) => !(isService && key === 'Volume'))
   const command = commandOf(settings).join(' ')
+  const start = volume ? `/usr/bin/podman run --rm -v ${volume} ${image} ${command}` : command
   const implied = {
-    ...(path.endsWith('.service') && { ExecStart: command }),
-    ...(path.endsWith('.container') && { Image: 'example.org/workload:1', Exec: command }),
+    ...(isService && { ExecStart: start }),
+    ...(path.endsWith('.container') && { Image: image, Exec: command }),
     ...(settings['work'] !== undefined && { Type: 'oneshot' }),
   }
   const sections = groupBy([...Object.entries(implied), ...given.filter((entry) => !isFlag(entry))], ([key]) =>

@@ -30,7 +30,10 @@ export function spawnWorkload(
   const flags: WorkloadFlags = Object.fromEntries(
     Object.entries(parseSettings(words)).map(([key, value]) => [key, Number(value)]),
   )
-  const volume = argv.find((word) => word.endsWith(':/data'))?.split(':')[0]
+  // The fake systemd leaves variables as they are written.
+  const environment = parseSettings([readSetting(text, 'Environment') ?? ''])
+  const mount = argv.find((word) => word.endsWith(':/data'))
+  const volume = mount?.split(':')[0]?.replace(/^\$\{(\w+)\}$/, (whole, name) => environment[name] ?? whole)
   const state = readSetting(text, 'StateDirectory')?.replace('%i', /@(\w+)/.exec(unit)?.[1] ?? '')
   const [name, place] = state === undefined ? [volume, `volume:${volume}`] : [state, `state:${state}`]
   const data = name === undefined ? undefined : getOrCreate(directories, place, () => ({ name, place, written: '' }))

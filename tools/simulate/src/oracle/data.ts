@@ -4,6 +4,7 @@ import {
   type Command,
   commandsSince,
   findMachine,
+  isGlobal,
   isInFolderOf,
   namesUnit,
   type Observation,
@@ -13,8 +14,9 @@ import {
 import { hasChosenData, recreationOf, restoresOf } from './restores.ts'
 
 export function createDataCheck() {
-  /** Instances that name one directory on different machines each have their own data. */
-  const keyOf = ({ data, unit }: Process): string => `${data?.name} ${/@\w+/.exec(unit)}`
+  /** Instances that name one directory on different machines each have their own data, and so has each copy of a global unit. */
+  const keyOf = ({ data, unit, text, machine }: Process): string =>
+    `${data?.name} ${isGlobal(text) ? machine : /@\w+/.exec(unit)}`
   const lastWriters = new Map<string, Process>()
   /** Since when each data set has been on its machine. */
   const homedMs = new Map<string, number>()
