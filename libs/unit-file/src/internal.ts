@@ -74,6 +74,7 @@ export {
   loadsCredential,
   prependCommands,
   renderProgram,
+  usesSource,
 } from './fleet/service-lines.ts'
 export {
   automaticPortRange,
@@ -159,7 +160,6 @@ export type { LocalFile } from './quadlet/files-unit.ts'
 export { fileWriterWarnings, renderSeedScript } from './quadlet/files-unit.ts'
 export {
   createdResourceName,
-  createsResource,
   type FolderUnit,
   hasFleetKey,
   isResourceUnit,

@@ -8,6 +8,7 @@ it.each([
   ['[Service]\nExecStart=/bin/a', 'server'],
   ['[Service]\nType=oneshot\nType=notify\nExecStart=/bin/a', 'server'],
   ['[Service]\nExecStart=/bin/a\nRemainAfterExit=yes', 'other'],
+  ['[Service]\nExecStart=/bin/a\nRemainAfterExit=no', 'server'],
   ['[Service]\nType=oneshot\nExecStart=/bin/a', 'job'],
   ['[Service]\nType=oneshot\nExecStart=/bin/a\nRemainAfterExit=yes', 'job'],
   ['[Service]\nType=oneshot\nExecStart=/bin/up\nExecStop=/bin/down', 'other'],

@@ -133,7 +133,7 @@ function readTraits(unitName: string, options: Options): UnitTraits {
     role: readRole(settings, sections, { isContainer, createsResource }),
     quadletType,
     isOneshot,
-    endsAfterRun: isOneshot && parseBoolean(settings.get('RemainAfterExit') ?? '') !== true,
+    endsAfterRun: isOneshot && !remainsAfterExit(settings),
     lacksReadiness: service.length > 0 && ['', 'simple', 'exec', 'idle'].includes(type),
     hasDefaultStartTimeout: isAwaited(settings) && !settings.has('TimeoutStartSec') && !settings.has('TimeoutSec'),
     hasCondition: options.some(({ name }) => name === 'ExecCondition' || name.startsWith('Condition')),
@@ -156,6 +156,8 @@ const volumeCommand = /^-?(.*?) volume create (?:.* )?(\S+)$/
 /** The last value of each key of [Service]. */
 type Settings = ReadonlyMap<string, string>
 
+const remainsAfterExit = (settings: Settings): boolean => parseBoolean(settings.get('RemainAfterExit') ?? '') === true
+
 function readRole(
   settings: Settings,
   sections: ReadonlySet<string>,
@@ -167,7 +169,7 @@ function readRole(
     if (keepsSomethingRunning) return 'other'
     return createsResource ? 'resource' : 'job'
   }
-  if (settings.get('ExecStart')) return settings.get('RemainAfterExit') ? 'other' : 'server'
+  if (settings.get('ExecStart')) return remainsAfterExit(settings) ? 'other' : 'server'
   return ['Timer', 'Socket', 'Path', 'Automount'].some((section) => sections.has(section)) ? 'trigger' : 'other'
 }
 

@@ -23,6 +23,14 @@ export const findPrograms = (options: Options): readonly { readonly path: string
     return path === undefined ? [] : { path, isOptional: prefix.includes('-') }
   })
 
+/** Whether a start command names a volume, a path, or a file below that path. A read-only mount counts too. */
+export const usesSource = (options: Options, source: string): boolean =>
+  options.some(
+    ({ name, value }) =>
+      name.startsWith('ExecStart') &&
+      [` ${source}:`, ` ${source}/`, `=${source},`].some((word) => value.includes(word)),
+  )
+
 /** Whether the unit has a `LoadCredential=` with this name. */
 export const loadsCredential = (options: Options, credential: string): boolean =>
   options.some((each) => isInService(each) && each.name === 'LoadCredential' && each.value.startsWith(`${credential}:`))

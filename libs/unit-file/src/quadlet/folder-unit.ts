@@ -1,5 +1,6 @@
 /** A unit of a directory after translation, and the facts that are read from its options. */
 
+import { describeUnit } from '../fleet/describe-unit.ts'
 import { expandFleetSpecifiers } from '../fleet/fleet-specifiers.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { isQuadletFile } from './translate.ts'
@@ -34,14 +35,10 @@ export const createdResourceName = (options: readonly UnitOption[], kind: 'volum
 
 /** Whether a unit creates a volume, a network or an image. These stay when the unit stops. */
 export const createsResource = (options: readonly UnitOption[] = []): boolean =>
-  /podman(?: \S+)*? (?:(?:volume|network) create|(?:image|artifact) pull|build) /.test(startCommandOf(options)) &&
-  !options.some(({ section }) => section === 'X-Container')
+  describeUnit({ options }).createsResource
 
 const startCommandOf = (options: readonly UnitOption[]): string =>
   valuesOfKey(options, 'Service', 'ExecStart').at(-1) ?? ''
-
-export const isOneshot = (options: readonly UnitOption[]): boolean =>
-  valuesOfKey(options, 'Service', 'Type').at(-1) === 'oneshot'
 
 export const hasFleetKey = ({ options }: FolderUnit, key: string): boolean =>
   options.some(({ section, name }) => section === 'X-Fleet' && name === key)

@@ -1,7 +1,9 @@
 /** The [X-Fleet] settings that follow from the keys of a Quadlet file. */
+
+import { describeUnit } from '../fleet/describe-unit.ts'
 import { fleetSettingKeys, portVariable, readFleetSettings, type UnitPort } from '../fleet/settings.ts'
 import { containerRunOptionValue, findContainerRunCommands } from '../values/container-run.ts'
-import { type FolderUnit, hasFleetKey, isOneshot, valuesOfKey } from './folder-unit.ts'
+import { type FolderUnit, hasFleetKey, valuesOfKey } from './folder-unit.ts'
 
 const publishedValues = ({ options }: FolderUnit): readonly string[] =>
   ['X-Container', 'X-Pod', 'X-Kube'].flatMap((section) => valuesOfKey(options, section, 'PublishPort'))
@@ -26,7 +28,7 @@ export function impliedSettingLines(unit: FolderUnit): readonly string[] {
   const added = hasFleetKey(unit, 'Port') && ports.length === 0 ? [] : portLines(published, ports)
   if (hasFleetKey(unit, 'HealthCheck')) return added
   // A pod is started before its containers listen, and a job may never listen.
-  const isServed = unit.path?.endsWith('.pod') !== true && !isOneshot(unit.options)
+  const isServed = unit.path?.endsWith('.pod') !== true && !describeUnit(unit).isOneshot
   const command = isServed ? healthCommandOf(unit) : undefined
   if (command !== undefined) return [...added, `HealthCheck=exec ${command}`]
   const isReachable = ports.length > 0 || published.find(({ protocol }) => protocol === 'tcp')?.isLocal !== true

@@ -1,9 +1,10 @@
 /** Decides which units of a directory are only loaded: a file in the directory is not a request to run it. */
 
+import { describeUnit } from '../fleet/describe-unit.ts'
 import { triggeredUnitName } from '../fleet/triggered-unit.ts'
 import { templateOf } from '../names/unit-name.ts'
 import { parseBoolean } from '../values/scalars.ts'
-import { type FolderUnit, isOneshot, isResourceUnit, unitsNamedBy, valuesOfKey } from './folder-unit.ts'
+import { type FolderUnit, isResourceUnit, unitsNamedBy, valuesOfKey } from './folder-unit.ts'
 import { isQuadletFile } from './translate.ts'
 
 /** `triggered`: a timer, socket, path, `OnFailure=` or `OnSuccess=` starts it. `manual`: nothing asks for it. */
@@ -49,6 +50,6 @@ const isInstalled = ({ options }: FolderUnit): boolean =>
 /** Whether the unit is a job, or a container that its pod does not start. */
 function isStartedByHand(unit: FolderUnit): boolean {
   const flag = (section: string, key: string) => parseBoolean(valuesOfKey(unit.options, section, key).at(-1) ?? '')
-  const isJob = isOneshot(unit.options) && flag('Service', 'RemainAfterExit') !== true && !isResourceUnit(unit)
+  const isJob = describeUnit(unit).endsAfterRun && !isResourceUnit(unit)
   return isJob || flag('X-Container', 'StartWithPod') === false
 }

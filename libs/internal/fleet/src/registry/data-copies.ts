@@ -74,8 +74,8 @@ export function firstStartOf(view: DataCopiesView, name: string): 'pending' | 'f
 /** `apply` also makes units sticky that only hold the place of others: volumes, networks, and its own home unit. */
 function mayWriteData(unit: UnitWithOptions): boolean {
   const { data, quadletType } = describeUnit(unit)
-  const showsAllItsData = quadletType !== undefined && quadletType !== 'Kube' && quadletType !== 'Artifact'
-  return data.declared.length > 0 || (unit.settings?.sticky === true && !isHomeUnit(unit.name) && !showsAllItsData)
+  const showsAllItsData = quadletType !== undefined || isHomeUnit(unit.name)
+  return data.declared.length > 0 || (unit.settings?.sticky === true && !showsAllItsData)
 }
 
 /** Why a unit does not run. While the agent retries a start, only the start's result has the reason. */

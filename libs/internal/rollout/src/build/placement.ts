@@ -23,10 +23,10 @@ import {
   readFleetSettings,
   readOptionsOrEmpty,
   readRequirements,
-  renderOptions,
   stickyLines,
   triggeredUnitName,
   unitsNamedBy,
+  usesSource,
 } from '@cluster/unit-file/internal'
 import { groupOf } from '../steps.ts'
 import { type Draft, isInstantiated, withFirstCommands, withLines } from './draft.ts'
@@ -345,10 +345,8 @@ AutoRollback=no
 /** The named volumes and paths that another container writes and this one mounts, as keys of that container. */
 function sharedData(unit: Draft, all: readonly Draft[]): readonly string[] {
   if (!isQuadletFile(unit.path)) return []
-  const text = renderOptions(unit.options.filter(({ name }) => name.startsWith('ExecStart')))
-  const isMounted = (source: string): boolean =>
-    // Files below /etc are usually each machine's own.
-    !/%|^\/etc\//.test(source) && [` ${source}:`, ` ${source}/`, `=${source},`].some((word) => text.includes(word))
+  // Files below /etc are usually each machine's own.
+  const isMounted = (source: string): boolean => !/%|^\/etc\//.test(source) && usesSource(unit.options, source)
   return all
     .filter((other) => other !== unit && isQuadletFile(other.path) && findStickyUnits([other]).size > 0)
     .filter((other) =>
