@@ -4,7 +4,7 @@ import { build, type Plugin } from 'esbuild'
 import { projectRoot } from './workspace-copy.ts'
 
 /** Their entry points. */
-export const browserLibraries = ['unit-file', 'scheduler', 'fleet-ops', 'kv', 'auth', 'raft'].map(
+export const browserLibraries = ['unit-file', 'scheduler', 'fleet-ops/browser', 'kv', 'auth', 'raft'].map(
   (name) => `@cluster/${name}`,
 )
 

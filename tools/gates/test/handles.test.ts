@@ -8,19 +8,8 @@ import { declarationsOfReport, libraries, publishedLibraries } from './libraries
 
 /** Exports that look like handles and are none, with the reason. */
 const exceptions: Readonly<Record<string, string>> = {
-  ApiWorker: 'a port: fleet terminates it',
-  DiskFile: 'a port: the log closes it',
-  DiskLock: 'a port: the log releases it',
-  FakeProcess: 'a port: the fake systemd terminates it',
-  FakeSystemd: 'it stands for a machine; the unit managers from its `open` are the handles',
-  Http2Connection: 'a port: the listener closes it',
+  connectFleetOps: 'the one for a web page uses `fetch`, and has nothing to close',
   KvStoreUnderTest: 'a port: the contract suite closes it',
-  TestMachine: '`stop` is one of its faults, and `start` undoes it',
-  openDirectory: 'reads each file whole, and keeps none open',
-  openSnapshots: 'keeps no file open between calls',
-  openTrustManager: 'works only within `run(signal)`',
-  openTrustMember: 'works only within `run(signal)`',
-  serveApiWorker: 'is the main function of a thread',
 }
 
 const read = (path: string): string => readFileSync(join(projectRoot, path), 'utf8')

@@ -2,7 +2,7 @@
 
 import { homedir } from 'node:os'
 import { defaultEndpoint } from '@cluster/fleet-api'
-import { type Handle, isClusterError } from '@cluster/prelude'
+import { createHandle, type Handle, isClusterError } from '@cluster/prelude'
 import { toOpsError } from '../api-errors.ts'
 import { checkArguments, connectParameters } from '../arguments.ts'
 import { createFleetOps } from '../create-fleet-ops.ts'
@@ -73,8 +73,7 @@ export async function connectFleetOps(options: ConnectOptions = {}): Promise<Con
       ? settingsError(error.message, error.hint, error)
       : toOpsError(error)
   })
-  const { close, [Symbol.asyncDispose]: dispose } = client
-  return { ...createFleetOps(client, { openDirectory }), close, [Symbol.asyncDispose]: dispose }
+  return { ...createFleetOps(client, { openDirectory }), ...createHandle(() => client.close()) }
 }
 
 const defaults: Partial<Record<ConnectionKey, string>> = { driver: 'API', endpoint: defaultEndpoint }
