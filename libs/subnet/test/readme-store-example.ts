@@ -22,7 +22,7 @@ const random = { next: () => 0.9 } // in a daemon: { next: Math.random }
 let allocation = beginAllocation({ config, publicIp })
 while (!isAllocationFinished(allocation)) {
   const { step } = allocation
-  console.log(step.kind, 'reason' in step ? `(${step.reason})` : '')
+  console.log('reason' in step ? `${step.kind} (${step.reason})` : step.kind)
   if (step.kind === 'list') {
     const readings = [...store].map(([key, value]) => readLease({ key, value, ttlSeconds: 86_400 }))
     const leases = readings.flatMap((one) => (one.kind === 'lease' ? [one.lease] : []))
@@ -36,4 +36,4 @@ while (!isAllocationFinished(allocation)) {
 const { step } = allocation
 if (step.kind === 'failed') throw new Error(`${step.code}: ${step.message}`)
 console.log(step.how, step.key, store.get(step.key))
-console.log(renderSubnetEnv({ network: config.network, subnet: step.subnet.v4, mtu: 1450, ipMasq: true }))
+console.log(renderSubnetEnv({ network: config.network, subnet: step.subnet.v4, mtu: 1450, ipMasq: true }).trimEnd())

@@ -1,5 +1,6 @@
 /** The check that every library's README test runs. */
 import { readFile } from 'node:fs/promises'
+import { format } from 'node:util'
 import { expect, vi } from 'vitest'
 
 /**
@@ -14,7 +15,7 @@ export async function expectReadmeExample(test: string, file = 'readme-example.t
   expect(readme).toContain(`\`\`\`ts\n${example}\`\`\``)
   const printed: string[] = []
   const log = vi.spyOn(console, 'log').mockImplementation((...words: unknown[]) => {
-    printed.push(`${words.join(' ').trimEnd()}\n`)
+    printed.push(`${format(...words)}\n`)
   })
   await import(new URL(file, test).href)
   log.mockRestore()

@@ -16,4 +16,4 @@ for (const command of unit.commands.get('ExecStart') ?? []) {
   console.log(JSON.stringify(expandCommandArguments(command, new Map([['WHO', 'and friends']]))))
 }
 for (const { kind, line, text } of unit.messages) console.log(`${kind} in line ${line}: ${text}`)
-console.log(renderMergedUnitFile(unit))
+console.log(renderMergedUnitFile(unit).trimEnd())

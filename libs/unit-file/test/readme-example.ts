@@ -5,7 +5,7 @@ ExecStart=${renderCommandLine(['/usr/bin/greet', '--to', 'Ada & co', 'pa$$word',
 Environment=${escapeLiteralValue('Service', 'Environment', 'MOTTO=100% "up"')}
 Restart=on-fail
 `
-console.log(text)
+console.log(text.trimEnd())
 for (const { severity, range, remedy } of lintUnit({ path: 'greet.service', text })) {
   console.log(`${severity} in line ${range.start.line}: ${remedy}`)
 }

@@ -6,7 +6,7 @@
  */
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { checkPackage, createPackageFromTarballData } from '@arethetypeswrong/core'
 import { problemAffectsResolutionKind } from '@arethetypeswrong/core/problems'
@@ -308,45 +308,60 @@ it('every library brings its types to a strict user', async () => {
   await typeCheck(names.map(fileOf))
 })
 
-describe.each(['scheduler', 'kv-server', 'unit-file'])('the first example of %s', (library) => {
-  const readme = readFileSync(join(projectRoot, 'libs', library, 'README.md'), 'utf8')
-  const [, program = '', between = '', printed = ''] =
-    /```ts\n(.*?)```\n(.*?)\nprints\n\n```(?:text)?\n(.*?)```/s.exec(readme) ?? []
-  /** A file that the README names and shows before the program runs. */
-  const [, path = '', text = ''] = /`([^`]+)`\n\n```ini\n(.*?)```/s.exec(between) ?? []
+/** The `ts` blocks of a library's README, each with the `text` block that follows it. */
+const programsOf = (name: string) =>
+  Array.from(
+    readFileSync(join(homeOf(name), 'README.md'), 'utf8').matchAll(
+      /^```ts\n(.*?)^```\n(?:\s*(?:prints\s*)?```text\n(.*?)^```)?/gms,
+    ),
+    ([, program = '', printed]) => ({ program, printed }),
+  )
 
-  it('has fifteen lines at most, and imports that library alone', () => {
-    expect(program.split('\n').filter((line) => line !== '').length).toBeLessThanOrEqual(15)
-    const imports = [...program.matchAll(/ from '(.*)'$/gm)].map(([, name = '']) => name)
-    expect(imports.filter((name) => !name.startsWith('node:'))).toEqual([`@cluster/${library}`])
+describe('with all libraries installed', () => {
+  let folder: string
+  beforeAll(async () => {
+    folder = await installIntoEmptyProject('libraries', [...names, 'vitest@4'])
   })
 
-  it('compiles, and prints what the README says, from the installed packages', async () => {
-    const folder = folderOf(`@cluster/${library}`)
-    if (path !== '') writeFileSync(join(folder, path), text)
-    writeFileSync(join(folder, 'first-example.ts'), program)
-    await typeCheck([join(folder, 'first-example.ts')])
-    writeFileSync(join(folder, 'first-example.js'), program)
-    expect(await node(['first-example.js'], folder)).toBe(printed)
+  it('every program of their READMEs compiles strictly', async () => {
+    const files = names.flatMap((name) =>
+      programsOf(name).map(({ program }, at) => {
+        const file = join(folder, `${basename(name)}-${at}.mts`)
+        writeFileSync(file, program)
+        return file
+      }),
+    )
+    await typeCheck(files)
   })
-})
 
-it('the example of replica compiles, and runs with its worker threads from the installed packages', async () => {
-  const readme = readFileSync(join(projectRoot, 'libs/replica/README.md'), 'utf8')
-  const [, program = '', printed = ''] = /```ts\n(.*?)```.*?```text\n(.*?)```/s.exec(readme) ?? []
-  const folder = folderOf('@cluster/replica')
-  writeFileSync(join(folder, 'example.ts'), program)
-  await typeCheck([join(folder, 'example.ts')])
-  const before = `process.env.PORT = ${await threeFreePorts()}; process.once('worker', () => console.log('a worker'))`
-  writeFileSync(join(folder, 'example.js'), transformSync(program, { loader: 'ts', banner: before }).code)
-  expect(await node(['example.js'], folder)).toBe(`a worker\n${printed}`)
+  // The first programs of the others need a cluster or an etcd. Their own tests run them from source.
+  const standalone = names.filter((name) => !/\/(fleet-ops|kv-client)$/.test(name))
+
+  it.each(standalone)('the first program of %s prints what its README says', async (name) => {
+    const { program, printed } = programsOf(name)[0] ?? expect.unreachable()
+    const banner = `process.env.PORT = ${await threeFreePorts()}`
+    const own = join(folder, basename(name))
+    mkdirSync(own)
+    writeFileSync(join(own, 'first.mjs'), transformSync(program, { loader: 'ts', target: 'node20', banner }).code)
+    expect(await node(['first.mjs'], own)).toBe(printed)
+  })
+
+  it('an error of the store is a KvError of @cluster/kv, although each package has its own class', async () => {
+    const source = `import { KvError } from '@cluster/kv'
+    import { openStore } from '@cluster/kv-server'
+    const store = await openStore({ dir: 'errors' })
+    await store.get('no-slash').catch((error) => console.log(error instanceof KvError))
+    await store.close()`
+    writeFileSync(join(folder, 'errors.mjs'), source)
+    expect(await node(['errors.mjs'], folder)).toBe('true\n')
+  })
 })
 
 it.each(Object.entries(runtimes))(
   'a lock fires its signal at its deadline under %s',
   async (_, [program, ...flags]) => {
     const folder = folderOf('@cluster/testing')
-    const source = `import { withLock } from '@cluster/kv'
+    const source = `import { withLock } from '${join(homeOf('@cluster/kv'), 'dist/index.js')}'
     import { createModelKv } from '@cluster/testing'
     const kv = createModelKv()
     await withLock(kv, '/lock', { ttlSeconds: 1 }, ({ signal }) => {

@@ -25,6 +25,7 @@ type LockEntry = {
   readonly link?: boolean
   readonly dependencies?: Ranges
   readonly optionalDependencies?: Ranges
+  readonly devDependencies?: Ranges
   readonly peerDependencies?: Ranges
   readonly peerDependenciesMeta?: Readonly<Record<string, { readonly optional?: boolean }>>
 }
@@ -71,12 +72,17 @@ export async function renderSbom({ root, scope }: Project, nodes: readonly Bundl
 function runtimeDependencies(locked: Locked, path: string): readonly string[] {
   const { dependencies, optionalDependencies, peerDependencies = {}, peerDependenciesMeta } = locked[path] ?? {}
   const peers = Object.keys(peerDependencies).filter((name) => !peerDependenciesMeta?.[name]?.optional)
+  // A public library lists in `devDependencies` what only our programs use of it, and they bundle it.
+  const bundled = /^libs\/[^/]+$/.test(path) ? Object.keys(locked[path]?.devDependencies ?? {}) : []
+  const names = [...Object.keys({ ...dependencies, ...optionalDependencies }), ...peers, ...bundled]
   const parts = path.split('/')
   const folders = [...parts.map((_, up) => `${parts.slice(0, parts.length - up).join('/')}/`), '']
-  return [...Object.keys({ ...dependencies, ...optionalDependencies }), ...peers].flatMap((name) => {
-    const found = folders.map((folder) => `${folder}node_modules/${name}`).find((one) => one in locked)
-    return (found && locked[found]?.link ? locked[found].resolved : found) ?? []
-  })
+  return names
+    .filter((name) => !name.startsWith('@types/'))
+    .flatMap((name) => {
+      const found = folders.map((folder) => `${folder}node_modules/${name}`).find((one) => one in locked)
+      return (found && locked[found]?.link ? locked[found].resolved : found) ?? []
+    })
 }
 
 function describeNode({ architecture, version, origin }: BundledNode) {

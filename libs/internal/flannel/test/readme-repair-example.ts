@@ -26,7 +26,7 @@ const flannel = createFlannel({
 const stop = new AbortController()
 const running = flannel.run(stop.signal)
 await clock.advance(1000)
-console.log(subnetFile.text())
+console.log(subnetFile.text()?.trimEnd())
 
 // Another machine joins: the original flanneld, as it happens.
 const lease = '{"PublicIP":"10.78.0.12","BackendType":"vxlan","BackendData":{"VtepMAC":"02:00:00:00:00:12"}}'

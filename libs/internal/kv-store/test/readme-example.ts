@@ -5,7 +5,7 @@ const nowMs = Date.UTC(2030, 0, 1)
 
 // Somebody waits for changes below /units (clients see the tree without its /1).
 const watching = store.watch('/1/units', { isRecursive: true, isStream: true, fromIndex: 0 }, (watcher) => {
-  for (const { action, path, node } of watcher.take()) console.log('seen:', action, path, node?.value)
+  for (const { action, path, node } of watcher.take()) console.log('seen:', action, path, node?.value ?? '-')
 })
 
 // A command goes through the log as bytes, with its deadline in it, and is applied on every member.
