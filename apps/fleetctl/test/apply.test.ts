@@ -115,21 +115,22 @@ describe('apply', () => {
       await type(world, 'history shop/ 2'),
     ]
     expect(reports.map((report) => report.stdout).join('\n')).toMatchInlineSnapshot(`
-      "shop: revision 2 is done; 3 of 3 ready
+      "shop: ready; 3 of 3 ready
+        last update: revision 2 is done, and is being watched
 
       UNIT		MACHINE	REVISION	STATE
       db.service	m1	2		ready
       web@1.service	m3	2		ready
       web@2.service	m1	2		ready
 
-      APPLICATION	STATE	REVISION	READY	APPLIED			BY
-      shop/		done	2		3/3	2020-01-01 00:00 UTC	local
+      APPLICATION	HEALTH	READY	REVISION	UPDATE	APPLIED			BY
+      shop/		ready	3/3	2		watched	2020-01-01 00:00 UTC	local
 
       REVISION	TIME			BY	OUTCOME		CHANGE
-      1		2020-01-01 00:00 UTC	local	done		apply: db.service, mail.service, shop.toml and 1 more
-      2		2020-01-01 00:00 UTC	local	done (good)	apply: mail.service, shop.toml
+      1		2020-01-01 00:00 UTC	local	done (good)	apply: db.service, mail.service, shop.toml and 1 more
+      2		2020-01-01 00:00 UTC	local	watched		apply: mail.service, shop.toml
 
-      shop: revision 2, apply by local at 2020-01-01 00:00 UTC: done (good)
+      shop: revision 2, apply by local at 2020-01-01 00:00 UTC: watched
 
       mail.service (removed)
 

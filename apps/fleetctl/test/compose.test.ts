@@ -107,7 +107,7 @@ describe('a Compose project', () => {
     await run('apply --yes compose.yaml')
     world.files.set('src/prod.yml', yaml.replace('localhost/a', '"${IMAGE:?}"'))
     for (const path of ['compose.yaml', '.', './', 'src/prod.yml'])
-      expect(await run(`status ${path}`)).toContain('blog: revision 1')
+      expect(await run(`status ${path}`)).toContain('blog: ready')
     await run('status other.yaml', 1)
   })
 

@@ -154,7 +154,7 @@ export type LogOptions = FollowLogOptions & {
   readonly revision?: number | undefined
 }
 
-/** An application: its `name`, the `state` of its last update, and its `groups`, one for each unit or template. */
+/** An application: its `name`, its `health`, the `state` of its last update, and its `groups`, one for each unit or template. */
 export type Application = ApplicationStatus & {
   /** The number of the revision that the instances are meant to run. After an automatic rollback, the earlier one. */
   readonly revision: number
@@ -166,7 +166,7 @@ export type Application = ApplicationStatus & {
 
 /** An application with the verdict of `fleetctl status NAME/`. */
 export type ApplicationWithHealth = Application & {
-  /** False if the last update has failed or is stuck, an instance is not ready or keeps restarting, or there is a problem. */
+  /** False if it is degraded or was stopped, if its last update has failed or is stuck, or if there is a problem. */
   readonly isHealthy: boolean
   /** Those of its backups, jobs and large files. */
   readonly problems: readonly ClusterProblem[]

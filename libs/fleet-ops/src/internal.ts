@@ -7,11 +7,13 @@
 export { commitRevision, type RevisionContent } from './applications/commit-revision.ts'
 export {
   countReady,
+  describeLastUpdate,
   haltedRemedy,
   isFailingLater,
   renderApplicationOutcome,
   renderRevisionFailure,
   renderUpdateFailure,
+  updateStateOf,
 } from './applications/outcome-text.ts'
 export { type PlanOptions, pruneRefusal } from './applications/plan-revision.ts'
 export { listPlannedUnits } from './applications/planned-units.ts'
@@ -149,6 +151,7 @@ export { type FileReadResult, isTemplate, parseUnitArguments } from './files/uni
 export { chooseUnitSource, formatFileLine, storedUnitSource } from './files/unit-source.ts'
 export type { FleetOpsEvent } from './fleet-ops.ts'
 export { formatAge, formatUtcMinute } from './format-age.ts'
+export { withUnitProblems } from './health/application-checks.ts'
 export { readApplicationHealth } from './health/application-health.ts'
 export { assessCluster, type ClusterStatus } from './health/assess.ts'
 export { describeEnginePause } from './health/engine-pause-text.ts'

@@ -130,7 +130,7 @@ it('an update goes on when its leader loses power', async () => {
   await untilWell(cluster, 'm1')
   expect(await run(['fleetctl', 'apply', '--yes', 'shop/'])).toMatchObject({ code: 0 })
   expect((await underLoad('sleep 2')).stdout).toMatch(/failed: \d+ × "Shop 3"$/m)
-  expect(await sh('fleetctl list-apps')).toMatch(/shop.*done/)
+  expect(await sh('fleetctl list-apps')).toMatch(/shop\/\s+ready/)
 })
 
 it('the database keeps its counter through a reboot, a power cut, and destroy and apply', async () => {

@@ -5,6 +5,7 @@ import { describeUnitStatus } from '@cluster/fleet-api'
 import {
   countReady,
   describeBackup,
+  describeLastUpdate,
   instancesOf,
   machineLabel,
   pluralize,
@@ -28,19 +29,17 @@ export async function printApplicationStatus(
     askAbout(context, name, fleet.getApplication(name, signal)),
     readKnownMachines(context),
   ])
-  const { state, newest, good, groups } = status
+  const { health, state, groups } = status
   const { ready, size } = countReady(status)
   const { isHealthy, backups, backupProblems, problems } = await readApplicationHealth(context, status)
   if (form === 'json') printJson(io, backups === undefined ? status : { ...status, backups, troubles: backupProblems })
   else {
-    const verbs = {
-      rolling: `rolling out revision ${newest.number}`,
-      'rolling-back': `revision ${newest.number} failed; rolling back to revision ${good}`,
-    }
-    const [heading, ...details] =
-      state === 'rolling' || state === 'rolling-back'
-        ? [`${name}: ${verbs[state]}; ${ready} of ${size} ready`]
-        : renderApplicationOutcome(name, { kind: state === 'destroying' ? 'destroyed' : state, status })
+    const heading = `${name}: ${health}; ${ready} of ${size} ready`
+    const isUnderWay = state === 'rolling' || state === 'rolling-back' || state === 'destroying'
+    const details = [
+      `last update: ${describeLastUpdate(status)}`,
+      ...(isUnderWay ? [] : renderApplicationOutcome(name, { kind: state, status }).slice(1)),
+    ]
     const rows = instancesOf(status).map((instance) => {
       const { unit, machine, revision, role, step } = instance
       const hint = instance.status.reason?.kind === 'no-machine' ? `fleetctl why ${unit}` : undefined

@@ -16,8 +16,8 @@ import { printList, printUsage, refusal } from '../print/messages.ts'
 import { forTerminal } from '../print/outline.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 
-const outcomeOf = ({ outcome = 'under way', isGood, lacksFiles, failure }: ApplicationHistoryEntry) =>
-  `${outcome === 'done' && failure ? 'failed later' : outcome}${isGood ? ' (good)' : ''}${lacksFiles ? ' (files deleted)' : ''}`
+const outcomeOf = ({ outcome = 'under way', isWatched, isGood, lacksFiles, failure }: ApplicationHistoryEntry) =>
+  `${outcome === 'done' && failure ? 'failed later' : isWatched ? 'watched' : outcome}${isGood ? ' (good)' : ''}${lacksFiles ? ' (files deleted)' : ''}`
 
 export const command = defineFleetCommand({
   usage: 'APPLICATION/ [REVISION]',

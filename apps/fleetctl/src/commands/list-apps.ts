@@ -1,13 +1,15 @@
 /** `fleetctl list-apps`: lists the applications. Not in the original. */
 import { booleanFlag, exitCodes, renderLines } from '@cluster/cli'
-import { countReady, formatUtcMinute } from '@cluster/fleet-ops/internal'
+import { countReady, formatUtcMinute, updateStateOf } from '@cluster/fleet-ops/internal'
 import { tableFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printHint, printList, printUsage } from '../print/messages.ts'
 
 export const command = defineFleetCommand({
   usage: '[--quiet]',
-  description: 'REVISION is the target revision. "fleetctl status NAME/" shows the instances.',
+  description:
+    'HEALTH is ready, updating, degraded or stopped. REVISION is the target revision, and UPDATE is the state of the\n' +
+    'last update. "fleetctl status NAME/" shows the instances.',
   examples: [{ line: 'fleetctl list-apps', about: 'What is deployed, and is it ready?' }],
   flags: { ...tableFlags, quiet: booleanFlag({ short: 'q', help: 'Print only the names' }) },
   errorPrefix: 'Error listing applications: ',
@@ -16,11 +18,19 @@ export const command = defineFleetCommand({
     if (args.length > 0) return printUsage(context, 'list-apps takes no arguments', 'status shop/')
     const applications = await fleet.listApplications(signal)
     const rows = applications.map((status) => {
-      const { name, state, wanted, newest } = status
+      const { name, health, wanted, newest } = status
       const { ready, size } = countReady(status)
-      return [`${name}/`, state, `${wanted}`, `${ready}/${size}`, formatUtcMinute(newest.atMs), newest.user]
+      return [
+        `${name}/`,
+        health,
+        `${ready}/${size}`,
+        `${wanted}`,
+        updateStateOf(status),
+        formatUtcMinute(newest.atMs),
+        newest.user,
+      ]
     })
-    const heading = ['APPLICATION', 'STATE', 'REVISION', 'READY', 'APPLIED', 'BY']
+    const heading = ['APPLICATION', 'HEALTH', 'READY', 'REVISION', 'UPDATE', 'APPLIED', 'BY']
     const json = applications.map((status) => ({ ...status, ...countReady(status) }))
     if (flags.quiet) io.stdout.write(renderLines(rows.map(([name]) => name)))
     else printList(context, flags, { heading, rows, json })

@@ -19,6 +19,7 @@ import {
   withMachineArguments,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
+import { groupBy } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 
 const shownPerKindMax = explainedUnitsMax
@@ -37,10 +38,20 @@ export async function printClusterStatus(context: FleetContext, form: 'json' | '
 function jsonOf(status: ClusterStatus): unknown {
   if (status.kind === 'unavailable') return { store: status.store, troubles: status.problems }
   const { machines, engine = null, store = null, certificates } = status
-  const { unitsByState, restarts, notes, inProgress, problems } = status
+  const { applications, unitsByState, restarts, notes, inProgress, problems } = status
   const { running, waiting, failed, pulling } = unitsByState
   const counts = { units: unitTotal(unitsByState), running, waiting, failed, pulling, unitsByState, restarts }
-  return { machines: machines.size, engine, store, certificates, ...counts, notes, inProgress, troubles: problems }
+  return {
+    machines: machines.size,
+    engine,
+    store,
+    certificates,
+    ...counts,
+    applications,
+    notes,
+    inProgress,
+    troubles: problems,
+  }
 }
 
 type UnitsByState = Readonly<Record<UnitStatusKind, number>>
@@ -54,6 +65,16 @@ function unitsLine(counts: UnitsByState): string {
   const others = unitStatusKinds.filter((state) => counts[state] > 0 && !alwaysCounted.includes(state))
   const parts = [...alwaysCounted, ...others].map((state) => `${counts[state]} ${state.replace('-', ' ')}`)
   return `${pluralize(unitTotal(counts), 'unit')}: ${parts.join(', ')}`
+}
+
+/** Counts the applications by their health, and names those that are not ready. */
+function applicationsLine({ applications }: Extract<ClusterStatus, { kind: 'available' }>): string | undefined {
+  if (applications.length === 0) return undefined
+  const parts = [...groupBy(applications, ({ health }) => health)].map(([health, some]) => {
+    const names = some.map(({ name }) => name)
+    return `${some.length} ${health}${health === 'ready' ? '' : ` (${joinTruncated(names, shownPerKindMax)})`}`
+  })
+  return `${pluralize(applications.length, 'application')}: ${parts.join(', ')}`
 }
 
 function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
@@ -74,6 +95,7 @@ function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
     expiry && `${pluralize(certificates.length, 'certificate')}: valid until ${expiry} or longer`,
     backupAt && `last backup: ${formatUtcMinute(backupAt)}`,
     unitsLine(status.unitsByState),
+    applicationsLine(status),
     work.length > 0 ? labelled(`in progress: ${joinTruncated(work, shownPerKindMax)}`) : undefined,
     ...status.notes.map(labelled),
   ]

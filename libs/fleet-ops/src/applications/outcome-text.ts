@@ -106,7 +106,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
         ...renderRevisionFailure(name, newest),
         ...secretsOfCause(newest.cause).map(
           (secret) =>
-            `the new value of the secret ${secret} is discarded${newest.cause.kind === 'apply' || isLoginSecret(secret) ? ', unless it was its first' : ''}`,
+            `the new value of the secret ${secret} is discarded${newest.cause.kind === 'apply' || isLoginSecret(secret) ? ', unless it was its first' : ''}${status.kept ? '; units that are not rolled back keep it' : ''}`,
         ),
         ...renderKeptGroups(status),
       ]
@@ -139,6 +139,31 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
   }
 }
 
+/** The state of the last update, as `list-apps` and the console show it beside the health. */
+export function updateStateOf({ state, newest, isStuck }: ApplicationStatus) {
+  if (isStuck) return 'stuck'
+  if (newest.isWatched) return 'watched'
+  return state === 'done' && newest.failure !== undefined ? 'failed later' : state
+}
+
+/** The last update in one sentence. */
+export function describeLastUpdate(status: ApplicationStatus): string {
+  const revision = `revision ${status.newest.number}`
+  const sentences: Readonly<Record<ReturnType<typeof updateStateOf>, string>> = {
+    rolling: `rolling out ${revision}`,
+    stuck: `cannot proceed to revision ${status.wanted}`,
+    paused: `${revision} is paused for its canary`,
+    watched: `${revision} is done, and is being watched`,
+    done: `${revision} is done`,
+    'failed later': `${revision} failed after its update`,
+    'rolling-back': `${revision} failed; rolling back to revision ${status.good}`,
+    'rolled-back': `${revision} failed, and was rolled back to revision ${status.good}`,
+    halted: `${revision} failed, and the update is halted`,
+    destroying: 'the application is being destroyed',
+  }
+  return sentences[updateStateOf(status)]
+}
+
 const renderPending = (instances: readonly ApplicationInstance[]): readonly string[] =>
   instances.slice(0, 10).map(({ unit, machine, role, status }) => {
     const state = role === 'leaving' ? 'is removed when all instances are ready' : describeUnitStatus(status)
@@ -151,7 +176,7 @@ export const countReady = ({ groups }: ApplicationStatus): { readonly ready: num
   size: groups.reduce((sum, { size }) => sum + size, 0),
 })
 
-/** Whether the newest revision has failed on probation, and instances are still not ready. */
+/** Whether the newest revision has failed while it was watched, and instances are still not ready. */
 export function isFailingLater(status: ApplicationStatus): boolean {
   const { ready, size } = countReady(status)
   return status.state === 'done' && status.newest.failure !== undefined && ready < size

@@ -8,6 +8,7 @@ import type { OpsContext } from '../context.ts'
 import { readUnitFiles, type UnitFileReader } from '../files/read-unit-files.ts'
 import type { UnitArgument } from '../files/unit-argument.ts'
 import { chooseUnitSource } from '../files/unit-source.ts'
+import { withUnitProblems } from '../health/application-checks.ts'
 import { assessCluster } from '../health/assess.ts'
 import { readClusterFacts } from '../health/facts.ts'
 import type { ClusterProblem } from '../health/problem.ts'
@@ -81,7 +82,7 @@ async function readHealthOf(context: OpsContext, name: string, snapshot: FleetSn
       : problem.about === name
   return {
     statuses: all.filter((each) => each.name === name),
-    problems: status.problems.filter(isOwn),
+    problems: withUnitProblems(status.problems).filter(isOwn),
     inProgress: status.kind === 'available' ? status.inProgress.filter(({ about }) => about === name) : [],
   }
 }

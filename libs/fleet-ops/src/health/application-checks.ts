@@ -1,11 +1,11 @@
 /** Tells an update that is under way from one that has failed or is stuck. Pure. */
 
 import type { ApplicationStatus, UnitStatusKind } from '@cluster/fleet-api'
-import { isMajority } from '@cluster/prelude'
+import { groupBy, isMajority } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import { isFailingLater } from '../applications/outcome-text.ts'
 import type { ClusterFacts } from './facts.ts'
-import type { ClusterProblem } from './problem.ts'
+import type { ClusterProblem, ProblemText, UnitFinding } from './problem.ts'
 import { applicationProblem } from './problem-text.ts'
 import type { UnitHealth } from './unit-health.ts'
 
@@ -72,6 +72,33 @@ export const applicationProblems = ({ applications }: ClusterFacts): readonly Cl
           : isStuck && 'stuck'
     return code === undefined ? [] : applicationProblem({ code, about: `${name}/`, application })
   })
+
+const failureCodes: readonly string[] = ['failed', 'restarting', 'not-ready']
+
+/** A unit that an operator has stopped has not failed, but a server that has ended by itself has. */
+const isUnitFailure = (problem: ClusterProblem): problem is UnitFinding & ProblemText =>
+  'isGlobal' in problem && (failureCodes.includes(problem.code) || problem.reason?.kind === 'ended')
+
+/** The problems, and after each of them those that `mergeFailedUnits` has made a part of it. */
+export const withUnitProblems = (problems: readonly ClusterProblem[]): readonly ClusterProblem[] =>
+  problems.flatMap((problem) => [problem, ...(('unitProblems' in problem && problem.unitProblems) || [])])
+
+/** Makes one problem of a failed revision that still runs, and of the instances of the group that has failed it. */
+export function mergeFailedUnits(problems: readonly ClusterProblem[]): readonly ClusterProblem[] {
+  const failedByGroup = groupBy(problems.filter(isUnitFailure), ({ about }) => groupOf(about))
+  const absorbed = new Set<ClusterProblem>()
+  const merged = problems.map((problem) => {
+    if (problem.code !== 'halted' && problem.code !== 'failed-later') return problem
+    const { code, about, application } = problem
+    const failure = application.rollbackFailure ?? application.newest.failure
+    const group = application.groups.find(({ name }) => name === groupOf(failure?.unit ?? ''))
+    const unitProblems = group && failedByGroup.get(group.name)
+    if (unitProblems === undefined) return problem
+    for (const each of unitProblems) absorbed.add(each)
+    return applicationProblem({ code, about, application, unitProblems })
+  })
+  return merged.filter((problem) => !absorbed.has(problem))
+}
 
 /** Large files that are lost, that no majority of the members has, or that a member cannot copy. Units that run go on. */
 export const largeFileProblems = ({

@@ -1,5 +1,5 @@
 /** The verdict of `fleetctl status shop/`. */
-import { type ApplicationInstance, type ApplicationStatus, type FleetBackup, isHealthyStatus } from '@cluster/fleet-api'
+import type { ApplicationStatus, FleetBackup } from '@cluster/fleet-api'
 import { systemClock } from '@cluster/prelude'
 import { isBackupUnit } from '@cluster/rollout'
 import { countReady } from '../applications/outcome-text.ts'
@@ -13,8 +13,8 @@ import type { ClusterProblem } from './problem.ts'
 /** The health of one application. */
 export type ApplicationHealth = {
   /**
-   * False if there is a problem, if the last update has failed or is stuck, if a unit keeps restarting, or if an instance
-   * is not ready while no update is under way.
+   * False if the application is degraded or was stopped, if there is a problem, if the last update has failed or is stuck,
+   * or if a spare keeps restarting.
    */
   readonly isHealthy: boolean
   /** Those of its backups, jobs and large files. */
@@ -30,8 +30,7 @@ export async function readApplicationHealth(
   { fleet, clock = systemClock, signal }: OpsContext,
   status: ApplicationStatus,
 ): Promise<ApplicationHealth> {
-  const { name, state, groups } = status
-  const { ready, size } = countReady(status)
+  const { name, health, state, groups } = status
   const instances = instancesOf(status)
   const hasBackups = groups.some((group) => isBackupUnit(group.name))
   const backups = (hasBackups ? ((await fleet.listHomes(signal)).backups ?? []) : []).filter(
@@ -39,14 +38,6 @@ export async function readApplicationHealth(
   )
   const statusOf = (unit: string) => instances.find((each) => each.unit === unit)?.status
   const backupProblems = backups.flatMap((backup) => backupProblem(backup, clock.nowMs(), statusOf) ?? [])
-  const isPaused = ({ status: { reason } }: ApplicationInstance): boolean =>
-    reason?.kind === 'paused' || reason?.kind === 'job-runs'
-  const paused = instances.filter((each) => each.role === 'regular' && !each.isReady && isPaused(each))
-  // An instance goes on serving after a failed reload or fetch.
-  const hasProblem = instances.some(
-    (each) =>
-      each.role === 'regular' && !isHealthyStatus(each.status) && each.status.reason !== undefined && !isPaused(each),
-  )
   const isCrashing = instances.some((each) => each.status.kind === 'restarting')
   const own = new Set(instances.map(({ unit }) => unit))
   const units = (await fleet.listUnits(signal)).filter((unit) => own.has(unit.name) && unit.lastRuns !== undefined)
@@ -55,11 +46,8 @@ export async function readApplicationHealth(
   const store = status.leastCopied && (await fleet.store(signal).catch(undefinedIfNotFound))
   const ofFiles = largeFileProblems({ applications: [status], store })
   const problems = [...backupProblems, ...badRuns, ...ofFiles]
-  const isHealthy =
-    !isCrashing &&
-    problems.length === 0 &&
-    (state === 'done'
-      ? ready + paused.length === size && !hasProblem
-      : state !== 'halted' && state !== 'rolled-back' && !status.isStuck)
+  const isAsWanted = health === 'stopped' ? countReady(status).size === 0 : health !== 'degraded'
+  const hasUpdateFailed = state === 'halted' || state === 'rolled-back' || status.isStuck === true
+  const isHealthy = isAsWanted && !hasUpdateFailed && !isCrashing && problems.length === 0
   return { isHealthy, problems, backupProblems, backups: hasBackups ? backups : undefined }
 }

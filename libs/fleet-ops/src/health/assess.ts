@@ -1,5 +1,6 @@
 /** Decides whether a cluster is healthy. `fleetctl status` and fleetd's metrics both use this judgement. Pure. */
 import type {
+  ApplicationStatus,
   FleetBackup,
   FleetCertificate,
   FleetKnownMachine,
@@ -9,7 +10,13 @@ import type {
 import { warnOfAnonymousVolumes } from '../anonymous-volumes.ts'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import type { MachinesById } from '../cluster/machine-label.ts'
-import { applicationProblems, largeFileProblems, updateNotes, withoutPlannedOutages } from './application-checks.ts'
+import {
+  applicationProblems,
+  largeFileProblems,
+  mergeFailedUnits,
+  updateNotes,
+  withoutPlannedOutages,
+} from './application-checks.ts'
 import { assessBackups } from './backup-checks.ts'
 import { authorityProblems, backupProblems, certificateProblems } from './certificate-checks.ts'
 import { assessData } from './data-checks.ts'
@@ -65,6 +72,8 @@ export type ClusterStatus =
       readonly engine: string | undefined
       /** Certificates of the machines that are up. */
       readonly certificates: readonly FleetCertificate[]
+      /** The `health` of each application, and the `state` of its last update. */
+      readonly applications: readonly Pick<ApplicationStatus, 'name' | 'health' | 'state'>[]
       /** Each unit counts once, with its worst state on any machine. */
       readonly unitsByState: Readonly<Record<UnitStatusKind, number>>
       /** Automatic restarts of all units, each since its last start by fleet or by hand. */
@@ -151,6 +160,7 @@ export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: Derive
     knownMachines,
     engine: engine?.machineId,
     certificates: certificates.filter(({ machineId }) => machines.has(machineId)),
+    applications: facts.applications.map(({ name, health, state }) => ({ name, health, state })),
     unitsByState: countUnits(units),
     restarts: states.reduce((sum, { report }) => sum + (report?.restarts ?? 0), 0),
     notes: [
@@ -169,8 +179,10 @@ export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: Derive
     backups: facts.homes?.backups ?? [],
     inProgress: [...reboots.inProgress, ...backups.inProgress, ...inProgress],
     problems: byUrgency(
-      [...data.problems, ...backups.problems, ...others].filter(
-        (problem) => !reboots.explainsProblem(problem) && !backups.explainsProblem(problem),
+      mergeFailedUnits(
+        [...data.problems, ...backups.problems, ...others].filter(
+          (problem) => !reboots.explainsProblem(problem) && !backups.explainsProblem(problem),
+        ),
       ),
     ),
   }

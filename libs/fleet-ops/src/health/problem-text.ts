@@ -285,12 +285,14 @@ export const certificateProblem = renderedBy((found: CertificateFinding) => {
 })
 
 /** The problem of an update that has failed or is stuck. */
-export const applicationProblem = renderedBy(({ code, application }: ApplicationFinding) => {
+export const applicationProblem = renderedBy(({ code, application, unitProblems = [] }: ApplicationFinding) => {
   const { name, newest, wanted, good, groups, rollbackFailure } = application
   const text = (summary: string, remedy: Remedy, reasons: readonly string[]) =>
     subjectText('application', `application ${name}:`, summary, remedy, ...reasons)
+  const others = unitProblems.length > 1 ? ` (and ${unitProblems.length - 1} more)` : ''
   const failures = [
     ...[newest.failure, rollbackFailure].flatMap((failure) => renderUpdateFailure(failure).slice(0, 1)),
+    ...unitProblems.slice(0, 1).map(({ message }) => `now: ${message}${others}`),
     ...renderKeptGroups(application),
   ]
   if (code === 'halted')

@@ -105,7 +105,11 @@ export type CertificateFinding =
 
 export type ApplicationFinding = About<
   'halted' | 'rolled-back' | 'failed-later' | 'stuck' | 'file-lost' | 'few-copies',
-  { application: ApplicationStatus }
+  {
+    application: ApplicationStatus
+    /** The problems of the units whose failure has ended the update. They are not listed a second time. */
+    unitProblems?: readonly (UnitFinding & ProblemText)[]
+  }
 >
 
 export type UnitFinding = About<

@@ -76,6 +76,7 @@ it('gives an application its instances in natural order, and follows one that mo
     state: 'done',
     newest: { number: 1, atMs: 0, user: 'ann', cause: { kind: 'apply', message: 'apply' } },
     wanted: 1,
+    health: 'ready',
     groups: [{ name: group, size: 2, ready: 2, steps: 0, readyTimeoutMs: 0, instances: [] }],
   }
   const instance = (name: string, machine: string): FleetEvent => {

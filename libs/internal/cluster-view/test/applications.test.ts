@@ -73,7 +73,12 @@ describe('applications', () => {
     expect(await test.read('applications', { window })).toMatchObject({ headline: 'shop needs attention' })
 
     await apply(test, web('v3', 'Canary=1'))
-    expect(await read(20_000)).toMatchObject({ status: { word: 'Paused' }, mayPromote: true, failures: [] })
+    expect(await read(20_000)).toMatchObject({
+      status: { word: 'Updating' },
+      update: { word: 'Paused' },
+      mayPromote: true,
+      failures: [],
+    })
     const { revisions, rollback, changes } = await test.read('history', { application: 'shop', revision: 2 })
     expect(revisions.map(({ status }) => status.word)).toEqual(['Under way', 'Rolled back', 'Done'])
     expect(rollback).toMatchObject({ title: 'Roll back to revision 1', action: { to: 1 } })

@@ -255,6 +255,7 @@ const recordFields = {
   user: text,
   cause: withMessage(revisionCauseSchema),
   outcome: optionalText,
+  isWatched: withOpenApiDescription('Its update is done, and it has yet to stay up for five minutes', flag),
   failure,
 }
 
@@ -299,10 +300,14 @@ export type ApplicationInstance = DecodedValue<typeof instance>
 
 export const status = wireObject({
   name: text,
+  health: withOpenApiDescription(
+    'How its instances are now, whatever the outcome of its last update',
+    v.picklist(['ready', 'updating', 'degraded', 'stopped']),
+  ),
   state: v.picklist(['rolling', 'paused', 'rolling-back', 'done', 'rolled-back', 'halted', 'destroying']),
-  newest: v.object(recordFields),
+  newest: wireObject(recordFields),
   wanted: withOpenApiDescription('The target revision', count),
-  good: withOpenApiDescription('The last successful revision, to which a failed update returns', optionalCount),
+  good: withOpenApiDescription('The revision to which the next update returns if it fails', optionalCount),
   rollbackFailure: failure,
   isFromCompose: withOpenApiDescription('The target revision was made from a Compose project', flag),
   kept: withOpenApiDescription('After a rollback: the groups that still have a failed revision', optionalTexts),

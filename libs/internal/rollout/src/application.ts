@@ -5,7 +5,7 @@ import type { Stored } from './facts/fact.ts'
 import { instanceFailureSchema } from './facts/failure.ts'
 import type { Revision } from './revision.ts'
 
-/** All states of an application. `done`, `rolled-back` and `halted` last until the next commit. */
+/** All states of an application. `done` and `rolled-back` last until the next commit. */
 const applicationStates = ['rolling', 'paused', 'rolling-back', 'done', 'rolled-back', 'halted', 'destroying'] as const
 
 /** The state of an application's latest update. */
@@ -59,7 +59,7 @@ export const applicationSchema = v.object({
   good: v.optional(countSchema),
   /**
    * The last revision is done, but these groups have yet to prove it. `fallback` is the good revision if they fail, and
-   * until then if they have crashed in the update, or an operator has stopped them untried.
+   * until then if an operator has stopped them untried. A first revision and a rollback have no `fallback`.
    */
   probation: v.optional(v.object({ groups: v.array(v.string()), fallback: v.optional(countSchema) })),
   /** The crashes of the last revision, at most three. `instance` is a unit, with `/MACHINE` for a global one. */
@@ -93,6 +93,10 @@ export const withLastRecord = (application: Application, change: Partial<Revisio
     at === all.length - 1 ? { ...record, ...change } : record,
   ),
 })
+
+/** Whether the update to the newest revision is done, and that revision is neither good nor failed yet. */
+export const isWatched = ({ state, probation, revisions }: Application): boolean =>
+  state === 'done' && probation !== undefined && revisions.at(-1)?.failure === undefined
 
 /** The revision to which a failed update returns by itself; `undefined` if such an update halts. */
 export const automaticRollbackTarget = ({ revisions, good }: Application): number | undefined =>

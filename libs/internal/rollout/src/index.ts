@@ -11,6 +11,7 @@ export {
   automaticRollbackTarget,
   countSchema,
   isUpdating,
+  isWatched,
   type RevisionRecord,
   retainedRevisions,
   type StoredApplication,

@@ -3,6 +3,8 @@
  * the machines about every fact that is older than `detectionMs`.
  */
 import type { QueryOf, Session, ValueOf, ViewName } from '@cluster/cluster-view'
+import { withUnitProblems } from '@cluster/fleet-ops/internal'
+import { groupOf } from '@cluster/rollout'
 import { programPath, readSetting, stemOf } from '../operator/unit-files.ts'
 import { checkDataList } from './backups.ts'
 import {
@@ -27,7 +29,7 @@ export async function checkAgreement(operator: Operator): Promise<void> {
   await operator.sleep(0)
   const reports = await operator.wait(readReports(operator))
   if (reports === undefined) return
-  for (const check of [checkStatus, checkUnitList, checkApplications, checkNames]) check(operator, reports)
+  for (const check of [checkStatus, checkUnitList, checkApplications, checkHealth, checkNames]) check(operator, reports)
   await operator.wait(checkDataList(operator))
   await checkConsole(operator, reports)
 }
@@ -54,7 +56,15 @@ async function readReports(observation: Observation) {
       report('agreement', 'no-report', 'a report of a cluster without faults prints nothing')
     return undefined
   }
-  return { status, units, files, listed, names, applications: applications.filter((each) => each !== undefined) }
+  return {
+    status: { ...status, troubles: withUnitProblems(status.troubles) },
+    entries: status.troubles,
+    units,
+    files,
+    listed,
+    names,
+    applications: applications.filter((each) => each !== undefined),
+  }
 }
 
 /** Whether a server serves on the machine; `undefined` for other units, and if the cluster need not know yet. */
@@ -196,6 +206,34 @@ function checkApplications(observation: Observation, { status, units, files, lis
   }
 }
 
+/** Every report has the same word for an application, and that word agrees with the instances. */
+function checkHealth({ report }: Observation, { status, entries, listed, applications }: Reports): void {
+  for (const application of applications) {
+    const { name, health, state, exit, groups, newest, rollbackFailure } = application
+    const others = [listed, status.applications].map((list) => list?.find((each) => each.name === name)?.health)
+    if (others.some((other) => other !== health))
+      report('agreement', 'health', `status ${name}/ says ${health}, but list-apps and status say ${others}`)
+    const instances = groups.flatMap((group) => group.instances).filter(({ role }) => role === 'regular')
+    const down = instances.filter(
+      ({ isReady, status: { kind, reason } }) =>
+        !isReady && kind !== 'running' && reason?.kind !== 'paused' && reason?.kind !== 'job-runs',
+    )
+    const contradicts = {
+      ready: down.length > 0 || isUpdating(application),
+      updating: down.some(({ status: { reason } }) => reason?.kind === 'machine-lost'),
+      degraded: exit === 0,
+      stopped: groups.some(({ isLoadOnly, ready }) => !isLoadOnly && ready > 0),
+    }
+    if (contradicts[health])
+      report('agreement', `health-${health}`, `${name} is ${health}, with ${down.length} down and exit code ${exit}`)
+    const failedGroup = groupOf((rollbackFailure ?? newest.failure)?.unit ?? '')
+    const isOwnGroup = groups.some((group) => group.name === failedGroup)
+    const isListedApart = entries.some(({ code, about = '' }) => code === 'failed' && groupOf(about) === failedGroup)
+    if (state === 'halted' && isOwnGroup && isListedApart)
+      report('agreement', 'halted-twice', `status lists the halted ${name} and its failed ${failedGroup} apart`)
+  }
+}
+
 /**
  * Whether a sidekick's start has started the unit, or has cancelled its stop job, which `stop` reports as a failure.
  * An instance that the operator has stopped still counts as stopped.
@@ -289,7 +327,9 @@ async function checkConsole(operator: Operator, first: Reports): Promise<void> {
         units()?.states.find(({ term }) => term === `state:${state}`)?.count ?? 0,
         status.unitsByState[state],
       ]
-    for (const { name, groups } of applications) {
+    for (const { name, health, groups } of applications) {
+      if (!isChanging)
+        yield [`the health of ${name}`, views.get(name)?.()?.application?.status.word.toLowerCase(), health]
       const rows = views
         .get(name)?.()
         ?.application?.groups.flatMap(({ instances }) => instances)

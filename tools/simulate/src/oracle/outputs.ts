@@ -14,6 +14,7 @@ export type Move = {
 export type Outputs = {
   readonly status: {
     readonly troubles: readonly ClusterProblem[]
+    readonly applications?: readonly Pick<ApplicationStatus, 'name' | 'health'>[]
     readonly inProgress: readonly unknown[]
     readonly unitsByState: Readonly<Record<string, number>>
   }

@@ -1,6 +1,6 @@
 /** Waits for the cluster to come to rest after the faults, and tries the remedies that `status` prints. */
 
-import type { ClusterProblem } from '@cluster/fleet-ops/internal'
+import { type ClusterProblem, withUnitProblems } from '@cluster/fleet-ops/internal'
 import { splitWords } from '../operator/script.ts'
 import { checkAgreement } from './agreement.ts'
 import { checkTransfersEnd } from './backups.ts'
@@ -57,7 +57,7 @@ const transientKinds = [
 ]
 
 const readTroubles = async (operator: Operator): Promise<readonly ClusterProblem[]> =>
-  (await operator.wait(queryJson(operator, 'status')))?.troubles ?? []
+  withUnitProblems((await operator.wait(queryJson(operator, 'status')))?.troubles ?? [])
 
 export async function checkSettles(operator: Operator): Promise<void> {
   const repairedMs = operator.nowMs()

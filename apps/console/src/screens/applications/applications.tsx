@@ -21,8 +21,8 @@ const columns: readonly Column<Row>[] = [
     ),
   },
   {
-    title: 'State',
-    width: '130px',
+    title: 'Health',
+    width: '110px',
     narrowWidth: '116px',
     cell: ({ status }) => <StatusText {...status} />,
   },
@@ -39,6 +39,7 @@ const columns: readonly Column<Row>[] = [
       </>
     ),
   },
+  { title: 'Last update', width: '120px', cell: ({ update }) => <StatusText {...update} /> },
   { title: 'Revision', width: '80px', narrowWidth: '68px', isNumeric: true, cell: ({ revision }) => revision },
   {
     title: 'Applied',

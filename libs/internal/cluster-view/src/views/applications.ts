@@ -11,6 +11,7 @@ import {
   isFailingLater,
   pluralize,
   shellQuoted,
+  updateStateOf,
 } from '@cluster/fleet-ops/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
@@ -23,9 +24,13 @@ import { computedView } from '../view.ts'
 
 export const applicationsView = listView((cluster, _query: object) => {
   const all = new Map(cluster.details.applications.map((each) => [each.name, each]))
-  const statuses = [...all.values()].map((each) => ({ name: each.name, ...statusOf(each) }))
-  const troubled = statuses.filter(({ tone }) => tone === 'failed' || tone === 'waiting')
-  const busy = statuses.filter(({ tone }) => tone === 'progress')
+  const statuses = [...all.values()].map((each) => ({
+    name: each.name,
+    tones: [healths[each.health].tone, updates[updateStateOf(each)].tone],
+  }))
+  const troubled = statuses.filter(({ tones }) => tones.includes('failed') || tones.includes('waiting'))
+  const busy = statuses.filter(({ tones }) => tones.includes('progress'))
+  const stopped = statuses.filter(({ tones }) => tones.includes('idle'))
   const subject = (some: typeof statuses, one: string, many: string): string =>
     some.length === 1 ? `${some[0]?.name} ${one}` : `${some.length} applications ${many}`
   const instances = [...all.values()].map(countReady)
@@ -34,6 +39,7 @@ export const applicationsView = listView((cluster, _query: object) => {
     if (all.size === 0) return 'There are no applications'
     if (troubled.length > 0) return subject(troubled, 'needs attention', 'need attention')
     if (busy.length > 0) return subject(busy, 'is being updated', 'are being updated')
+    if (stopped.length > 0) return subject(stopped, 'is stopped', 'are stopped')
     return `${all.size > 1 ? 'All ' : ''}${subject(statuses, 'is up to date', 'are up to date')}`
   }
   return {
@@ -77,7 +83,7 @@ function describe(application: ApplicationStatus, cluster: Cluster) {
   return {
     ...summary,
     headline: `${name} ${predicateOf(application)}`,
-    detail: `${summary.text}. Revision ${newest.number}: ${describeCause(newest)}, ${summary.age.replace(' ', '\u00a0')} ago.${kept ? ` Not rolled back: ${kept.map(shortUnitName).join(', ')}.` : ''}`,
+    detail: `${summary.text}. Last update: ${updateStateOf(application)}. Revision ${newest.number}: ${describeCause(newest)}, ${summary.age.replace(' ', '\u00a0')} ago.${kept ? ` Not rolled back: ${kept.map(shortUnitName).join(', ')}.` : ''}`,
     failures: failures.flatMap(([of, failure]) => (failure === undefined ? [] : showFailure(cluster, of, failure))),
     advice: adviceOf(application),
     mayPromote: state === 'paused',
@@ -160,7 +166,8 @@ function summarize(application: ApplicationStatus, cluster: Cluster) {
     : groups.find(({ waitsFor }) => waitsFor)?.waitsFor?.message
   return {
     name,
-    status: statusOf(application),
+    status: healths[application.health],
+    update: updates[updateStateOf(application)],
     revision: wanted,
     progress,
     text: texts[state],
@@ -171,18 +178,21 @@ function summarize(application: ApplicationStatus, cluster: Cluster) {
   }
 }
 
-function statusOf(application: ApplicationStatus): Status {
-  const { state, isStuck } = application
-  const { ready, size } = countReady(application)
-  if (isStuck) return { tone: 'waiting', word: 'Stuck' }
-  return state === 'done' && ready < size ? { tone: 'waiting', word: 'Degraded' } : states[state]
+const healths: Readonly<Record<ApplicationStatus['health'], Status>> = {
+  ready: { tone: 'ok', word: 'Ready' },
+  updating: { tone: 'progress', word: 'Updating' },
+  degraded: { tone: 'failed', word: 'Degraded' },
+  stopped: { tone: 'idle', word: 'Stopped' },
 }
 
-const states: Readonly<Record<ApplicationStatus['state'], Status>> = {
-  rolling: { tone: 'progress', word: 'Updating' },
+const updates: Readonly<Record<ReturnType<typeof updateStateOf>, Status>> = {
+  rolling: { tone: 'progress', word: 'Rolling' },
+  stuck: { tone: 'waiting', word: 'Stuck' },
   paused: { tone: 'waiting', word: 'Paused' },
+  watched: { tone: 'ok', word: 'Watched' },
+  done: { tone: 'ok', word: 'Done' },
+  'failed later': { tone: 'failed', word: 'Failed later' },
   'rolling-back': { tone: 'failed', word: 'Rolling back' },
-  done: { tone: 'ok', word: 'Ready' },
   'rolled-back': { tone: 'waiting', word: 'Rolled back' },
   halted: { tone: 'failed', word: 'Halted' },
   destroying: { tone: 'progress', word: 'Removing' },

@@ -42,6 +42,7 @@ const linesMax = 400
 
 const outcomes: ReadonlyMap<string | undefined, Status> = new Map([
   ['done', { tone: 'ok', word: 'Done' }],
+  ['watched', { tone: 'ok', word: 'Watched' }],
   ['rolled-back', { tone: 'waiting', word: 'Rolled back' }],
   ['failed-later', { tone: 'failed', word: 'Failed later' }],
   ['halted', { tone: 'failed', word: 'Halted' }],
@@ -88,9 +89,11 @@ function rollbackOf(
 }
 
 function toRevisionRow(entry: ApplicationHistoryEntry, wanted: number | undefined, cluster: Cluster) {
-  const { number, atMs, outcome, failure, sources } = entry
+  const { number, atMs, outcome, isWatched, failure, sources } = entry
   const paths = sources.map(({ path }) => path)
-  const status: Status = outcomes.get(outcome === 'done' && failure ? 'failed-later' : outcome) ?? {
+  const status: Status = outcomes.get(
+    outcome === 'done' && failure ? 'failed-later' : isWatched ? 'watched' : outcome,
+  ) ?? {
     tone: 'progress',
     word: 'Under way',
   }

@@ -12,6 +12,7 @@ import {
   predictMoves,
   renderQuestions,
   shellQuoted,
+  withUnitProblems,
 } from '@cluster/fleet-ops/internal'
 import { expandFleetSpecifiers, readFleetSettings } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
@@ -67,7 +68,9 @@ function describeMachine(cluster: Cluster, machine: FleetKnownMachine, drain: Dr
       .filter((unit) => listed.has(unit) && (unit.isGlobal === true) === isGlobal)
       .map((unit) => toUnit(cluster, unit, drain && drainNote(drain, unit.name)))
   const [status, age] = [machineStatus(machine), stateAge(cluster, machine)]
-  const problems = cluster.status().problems.filter((problem) => 'machineId' in problem && problem.machineId === id)
+  const problems = withUnitProblems(cluster.status().problems).filter(
+    (problem) => 'machineId' in problem && problem.machineId === id,
+  )
   const troubled = problems.filter(({ kind }) => problemTraits[kind][1] !== 'progress').length
   return {
     kind: 'found' as const,

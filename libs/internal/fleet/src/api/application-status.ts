@@ -11,7 +11,9 @@ import {
   findDowngrades,
   groupOf,
   isLargeFile,
+  isWatched,
   keptAfterFailure,
+  newestNumber,
   type Revision,
   type RevisionGroup,
   type RevisionRecord,
@@ -25,6 +27,7 @@ import { type ClusterView, unitStatesOnLiveMachines } from '../registry/cluster-
 import { withMachineOptions } from '../registry/machine-view.ts'
 import { unitStatusOn } from '../registry/unit-statuses.ts'
 import { forEachYielding, runYielding, type YieldingComputation } from '../yielding.ts'
+import { healthOf } from './application-health.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { described, toFailure } from './fact-message.ts'
 import { findLeastCopied, findMissingLargeFiles } from './large-files.ts'
@@ -80,20 +83,26 @@ export const getApplicationHistory: RouteHandler<'applicationHistory'> = async (
   const sourcesOf = (at: number) => revisions.get(application.revisions[at]?.number ?? 0)?.sources ?? []
   const hasLargeFiles = [...revisions.values()].some(({ sources }) => sources.some(isLargeFile))
   const view = hasLargeFiles ? await readView(1, signal) : undefined
+  // `good` names a watched revision already, because a commit would end its watch.
+  const good = isWatched(application) ? application.probation?.fallback : application.good
   return application.revisions.map((record, at) => ({
-    ...toHistoryFields(record),
-    isGood: record.number === application.good ? (true as const) : undefined,
+    ...toHistoryFields(application, record),
+    isGood: record.number === good ? (true as const) : undefined,
     lacksFiles: (view && findMissingLargeFiles(view, revisions.get(record.number)).length > 0) || undefined,
     sources: changedSources(sourcesOf(at - 1), sourcesOf(at)),
   }))
 }
 
-const toHistoryFields = ({ number, atMs, user, cause, outcome, failure }: Omit<RevisionRecord, 'sha256'>) => ({
+const toHistoryFields = (
+  application: Application,
+  { number, atMs, user, cause, outcome, failure }: Omit<RevisionRecord, 'sha256'>,
+) => ({
   number,
   atMs,
   user,
   cause: described(cause, describeRevisionCause),
   outcome,
+  isWatched: (number === newestNumber(application) && isWatched(application)) || undefined,
   failure: toFailure(failure),
 })
 
@@ -111,6 +120,7 @@ export function* describeApplication(
 ): YieldingComputation<ApplicationStatus> {
   const { state, good, scale, rollbackFailure } = application
   const newest = toHistoryFields(
+    application,
     application.revisions.at(-1) ?? { number: 0, atMs: 0, user: '', cause: { kind: 'unknown' } },
   )
   const wanted = wantedRecord(application)?.number ?? newest.number
@@ -174,12 +184,29 @@ export function* describeApplication(
   const status = { name: stored.name, state, newest, wanted, good, rollbackFailure: toFailure(rollbackFailure), groups }
   const left = hasFailed(application) ? groupsLeftAhead(stored, view) : {}
   const leastCopied = findLeastCopied(view, revision)
+  const stuck = isStuck(status, view, nowMs) || undefined
+  const health = healthOf(
+    { state, groups, isStuck: stuck },
+    {
+      isStopped: ({ unit }) => {
+        const targetState = view.units.get(unit)?.targetState
+        return (
+          targetState !== undefined &&
+          targetState !== 'launched' &&
+          wantedGroups.get(groupOf(unit))?.targetState === 'launched'
+        )
+      },
+      isNewRun: ({ unit, machine = '' }) =>
+        (view.states.get(unit)?.get(machine)?.report?.startedAtMs ?? 0) >= newest.atMs,
+    },
+  )
   return {
     ...status,
+    health,
     ...left,
     leastCopied,
     isFromCompose: revision?.isFromCompose,
-    isStuck: isStuck(status, view, nowMs) || undefined,
+    isStuck: stuck,
   }
 }
 
@@ -193,7 +220,11 @@ function groupsLeftAhead(stored: StoredApplication, view: ClusterView) {
 }
 
 /** A step, a start, a fetch and a job end by their own deadlines. An update without any of them waits for an operator. */
-function isStuck({ state, newest, groups }: ApplicationStatus, { states }: ClusterView, nowMs: number): boolean {
+function isStuck(
+  { state, newest, groups }: Omit<ApplicationStatus, 'health'>,
+  { states }: ClusterView,
+  nowMs: number,
+): boolean {
   if ((state !== 'rolling' && state !== 'rolling-back') || groups.every(({ waitsFor }) => waitsFor === undefined))
     return false
   // A group that is through must not hide the wait of another for longer than that one's own deadline.
