@@ -25,6 +25,8 @@ it('an idle cluster only refreshes TTLs for three hours, whatever it runs', asyn
   // The leader records after two seconds why that unit waits.
   await advance(world, 5000)
 
+  // The leader writes once more, when the watched revision becomes good.
+  await advance(world, 330_000)
   const writes = new Set<string>()
   for (const { kv } of cluster.machines) {
     const [put, remove, removeAll] = [kv.put.bind(kv), kv.delete.bind(kv), kv.deletePrefix.bind(kv)]
@@ -41,14 +43,9 @@ it('an idle cluster only refreshes TTLs for three hours, whatever it runs', asyn
     Object.assign(kv, recording)
   }
   const revision = cluster.store.revision()
-  const changes = cluster.store.watch('/', revision, new AbortController().signal)[Symbol.asyncIterator]()
   await advance(world, 3 * 3_600_000)
   expect([...writes]).toEqual([])
-  // The request for the first backup expires after 30 s.
-  expect((await changes.next()).value).toEqual([
-    { type: 'delete', key: expect.stringContaining('/order-'), expired: true, revision: cluster.store.revision() },
-  ])
-  await changes.return?.()
+  expect(cluster.store.revision()).toBe(revision)
   expect(cluster.runsOn('everywhere.service')).toEqual([0, 1, 2])
   expect(cluster.runsOn('single.service')).toHaveLength(1)
 })

@@ -488,9 +488,7 @@ describe('crashes in an update', () => {
     expect(cluster.waitsFor('api')).toMatchObject({ blocker: { unit: 'api.service', state: 'crashed' } })
     expect(cluster.pass(3)).toEqual(starts('v2', 2))
     cluster.pass(120)
-    expect(cluster.application()).toMatchObject({ state: 'done', good: 1 })
-    cluster.pass(300)
-    expect(cluster.application().good).toBe(2)
+    expect(cluster.application()).toMatchObject({ state: 'done', probation: { fallback: 1 } })
   })
 
   it('do not add up in a new group before its instances have passed', () => {

@@ -30,7 +30,7 @@ export const applicationStates: Readonly<Record<ApplicationState, StateRow>> = {
   done: { goal: 'last', cause: 'drift', next: [] },
   'rolling-back': { goal: 'good', cause: 'rollback', next: ['rolled-back', 'halted'] },
   'rolled-back': { goal: 'good', cause: 'drift', next: [] },
-  halted: { goal: 'none', cause: 'drift', next: [] },
+  halted: { goal: 'none', cause: 'drift', next: ['rolling'] },
   destroying: { goal: 'none', cause: 'drift', next: ['gone'] },
 }
 

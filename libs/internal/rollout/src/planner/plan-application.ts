@@ -13,7 +13,7 @@ import { addCrashes } from './crashes.ts'
 import { type GroupProgress, instanceNamesOf, observeGroup } from './group-progress.ts'
 import { assertApplicationGuarantees } from './guarantees.ts'
 import { planGroup } from './plan-group.ts'
-import { planProbation } from './probation.ts'
+import { planProbation, planResumption } from './probation.ts'
 import { planRemoval } from './removal.ts'
 import { type Decision, merge, only, type Round, type Write } from './round.ts'
 import { deferForJobs, type JobWait } from './running-jobs.ts'
@@ -114,7 +114,7 @@ function claim(
   return groups.flatMap((group) => claimUnits(round, context.name, group))
 }
 
-/** Stage 3: fails the update, counts its crashes, or decides on its probation. */
+/** Stage 3: fails the update, counts its crashes, resumes it, or decides on its probation. */
 function judge(round: Round, context: ApplicationContext, groups: readonly GroupProgress[]): Decision {
   const { application } = context
   const seen = groups.flatMap(({ crashes }) => crashes)
@@ -122,7 +122,8 @@ function judge(round: Round, context: ApplicationContext, groups: readonly Group
   const failure = [...groups, counted].find((each) => each?.failure !== undefined)?.failure
   if (failure !== undefined) return only(changeRecord(context, failUpdate(context, failure)))
   if (counted !== undefined) return only(changeRecord(context, counted.application))
-  const { after, wakeAtMs } = planProbation(round, application, groups)
+  const { after, wakeAtMs } =
+    application.state === 'halted' ? planResumption(round, context, groups) : planProbation(round, application, groups)
   return { writes: after === undefined ? [] : changeRecord(context, after), wakeAtMs }
 }
 

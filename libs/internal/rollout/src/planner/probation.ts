@@ -1,14 +1,15 @@
 /**
- * Decides whether a revision that is done is also the good one, to which a failed update returns. It is on probation
- * until its changed groups have stayed up for five minutes. If it fails meanwhile, the previous good revision is the good
- * one again. No unit is rolled back for that: `apply` has reported success, and the cause may lie outside the revision.
+ * Judges a revision after its update, by the rules of docs/deploying.md, "The life of a revision". The guide calls a
+ * revision on probation *watched*. No unit is rolled back for a failure on probation: `apply` has reported success, and
+ * the cause may lie outside the revision.
  */
 import { type Application, type UpdateFailure, withLastRecord } from '../application.ts'
+import type { ApplicationContext } from './application-context.ts'
 import { addCrashes, crashesOf, provenMs } from './crashes.ts'
 import type { GroupProgress } from './group-progress.ts'
 import { endOf } from './instance-timer.ts'
 import { hasPassed, type Instance, isStopped, storedFailure } from './instances.ts'
-import type { ParsedRevision } from './parsed-revision.ts'
+import type { GroupSpec, ParsedRevision } from './parsed-revision.ts'
 import { earliestAfter, type Round } from './round.ts'
 import { allowsAutoRollback, hasData, isJob, needsStep, settingsOf } from './unit-text.ts'
 
@@ -25,36 +26,61 @@ export function beginProbation(
   groups: readonly GroupProgress[],
 ): Verdict {
   const newest = revisions.at(-1)
-  // The operator has rejected the revision that a rollback leaves.
-  if (newest?.cause.kind === 'rollback') return { revisions, good: newest.number }
   const changed = groups.filter(hasNewProcess)
   const untried = changed.filter((group) => isUntried(round, group))
   const watched = changed.filter((group) => untried.includes(group) || (group.goal && !isJob(group.goal.text)))
-  const fallback = contents.good === undefined ? undefined : good
-  const probation = { groups: watched.map(({ name }) => name), fallback }
-  const hasCrashed = crashes !== undefined && fallback !== undefined
-  const isDoubtful = untried.length > 0 || hasCrashed
-  const mayFallBack = fallback !== undefined && watched.length > 0
-  if (!isDoubtful && !mayFallBack) return { revisions, good: newest?.number }
-  const isUnsafeToReturnTo = (before: ParsedRevision): boolean =>
-    removesData(before, contents.last) || (!isDoubtful && retiresSecret(before, contents.last))
-  const needsManualRollback = contents.good !== undefined && isUnsafeToReturnTo(contents.good)
+  if (watched.length === 0) return { revisions, good: newest?.number }
+  // The operator has rejected the revision that a rollback leaves.
+  const previous = newest?.cause.kind === 'rollback' ? undefined : contents.good
+  const fallback = previous && good
+  const needsManualRollback =
+    previous && (removesData(previous, contents.last) || retiresSecret(previous, contents.last))
   return {
     revisions: revisions.map((record) =>
       record.number === good && needsManualRollback ? { ...record, needsManualRollback } : record,
     ),
-    good: isDoubtful ? fallback : newest?.number,
-    probation,
+    // A commit ends the probation, and the revision is then good unless it has failed or has never run.
+    good: untried.length > 0 ? fallback : newest?.number,
+    probation: { groups: watched.map(({ name }) => name), fallback },
     crashes,
   }
 }
 
-/** The application's next record, if its probation has news, and the monotonic time at which the probation may end. */
-export function planProbation(
-  round: Round,
-  application: Application,
-  all: readonly GroupProgress[],
-): { readonly after?: Application | undefined; readonly wakeAtMs: number } {
+/** `after`: the application's next record, if it changes. `wakeAtMs`: the monotonic time at which to judge again. */
+type Judgement = { readonly after?: Application | undefined; readonly wakeAtMs: number }
+
+/** Resumes a halted update that has nothing left to change, because every instance has its text and has passed. */
+export function planResumption(
+  { cluster, nowMs }: Round,
+  { application, contents }: ApplicationContext,
+  groups: readonly GroupProgress[],
+): Judgement {
+  const specs = [...contents.last.groups.values()]
+  const timesMs = specs.flatMap((spec) => {
+    const group = groups.find(({ name }) => name === spec.name)
+    const isComplete = [...spec.instances.keys()].every((unit) => cluster.unit(unit) !== undefined)
+    if (group?.surplus.length !== 0 || !isComplete) return Number.POSITIVE_INFINITY
+    return group.instances.filter(({ unit }) => spec.instances.has(unit.name)).map((each) => repairedAtMsOf(each, spec))
+  })
+  const repairedAtMs = timesMs.reduce((latest, atMs) => Math.max(latest, atMs), 0)
+  const resumed = withLastRecord(application, { outcome: undefined, failure: undefined })
+  return {
+    after: nowMs < repairedAtMs ? undefined : { ...resumed, state: 'rolling', rollbackFailure: undefined },
+    wakeAtMs: earliestAfter(nowMs, [repairedAtMs]),
+  }
+}
+
+/** From when on an instance would not fail the update again. A pass between two crashes proves nothing. */
+function repairedAtMsOf(instance: Instance, { instances, targetState }: GroupSpec): number {
+  const { unit, hash, run, failure, isStuck } = instance
+  const hasText = hash === instances.get(unit.name)?.hash && !isStuck
+  if (!hasText || failure?.reason.kind === 'quit') return Number.POSITIVE_INFINITY
+  const needsNoRun = isStopped(instance) && (targetState === 'loaded' || run?.status === 'skipped')
+  return needsNoRun || (hasPassed(instance) && run?.restarts === 0) ? 0 : provenAtMsOf(instance)
+}
+
+/** Makes a revision on probation good or failed. A failed one stays on probation, and may yet become good. */
+export function planProbation(round: Round, application: Application, all: readonly GroupProgress[]): Judgement {
   const { probation, crashes, ...rest } = application
   const newest = application.revisions.at(-1)
   if (probation === undefined || application.state !== 'done') return { wakeAtMs: Number.POSITIVE_INFINITY }
@@ -64,7 +90,7 @@ export function planProbation(
   const wakeAtMs = earliestAfter(round.nowMs, [provenAtMs])
   const isProven = round.nowMs >= provenAtMs && !groups.some((group) => isUntried(round, group))
   if (isProven) return { after: { ...withLastRecord(rest, { failure: undefined }), good: newest?.number }, wakeAtMs }
-  if (newest?.failure !== undefined || probation.fallback === undefined) return { wakeAtMs }
+  if (newest?.failure !== undefined) return { wakeAtMs }
   const servers = instances.filter(({ unit, availability }) => !isJob(unit) && availability !== 'unplaced')
   const counted = addCrashes(
     application,
