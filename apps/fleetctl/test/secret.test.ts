@@ -186,6 +186,19 @@ describe('secret set', () => {
     expect(await must('secret set --yes shop/pw', 'four')).toContain('version 4 is stored')
   })
 
+  it('lists both versions if a unit that is not rolled back keeps the discarded one', async () => {
+    const db = '[Service]\nExecStart=/usr/bin/db\nStateDirectory=db\n[X-Fleet]\nSecret=pw\n'
+    const { broken, type, must } = await deployed({
+      'db.service': db,
+      'web@.service': `${web()}\n[X-Fleet]\nStartAfter=db.service\n`,
+    })
+    broken.push('pw@2')
+    expect((await type('secret set --yes shop/pw', 'wrong')).stderr).toContain('units that are not rolled back keep it')
+    expect(await must('secret list')).toMatch(
+      /pw\t+1\t[^\n]*\tweb@[^\n]*\nshop\/pw\t+2 \(still in use\)[-\t]+db.service\t/,
+    )
+  })
+
   it('keeps a value when the first revision that names it fails for another reason', async () => {
     const { world, key, type, must, values } = await deployed()
     await must('secret set --yes shop/token', 'kept')

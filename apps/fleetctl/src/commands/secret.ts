@@ -269,15 +269,30 @@ const list = defineFleetSubcommand('secret', {
     const secrets = all.filter(({ application }) => name === undefined || application === name)
     if (name !== undefined && secrets.length === 0) await requireNames(context, [`${name}/`])
     const cell = (items: readonly string[]) => joinTruncated(items, 4).replaceAll(', ', ',') || '-'
-    const rows = secrets.map((secret) => [
-      `${secret.application}/${secret.name}`,
-      `${secret.version}${secret.key === 'unknown' ? ' (unreadable)' : ''}`,
-      formatUtcMinute(secret.atMs),
-      secret.user,
-      secret.only.join() || '-',
-      cell(secret.units),
-      cell(secret.machines.map((id) => machineLabel(id, machines))),
-    ])
+    const rows = secrets.flatMap(({ otherVersions = [], ...secret }) => {
+      const path = `${secret.application}/${secret.name}`
+      const elsewhere = new Set(otherVersions.flatMap(({ units }) => units))
+      return [
+        [
+          path,
+          `${secret.version}${secret.key === 'unknown' ? ' (unreadable)' : ''}`,
+          formatUtcMinute(secret.atMs),
+          secret.user,
+          secret.only.join() || '-',
+          cell(secret.units.filter((unit) => !elsewhere.has(unit))),
+          cell(secret.machines.map((id) => machineLabel(id, machines))),
+        ],
+        ...otherVersions.map(({ version, units }) => [
+          path,
+          `${version} (still in use)`,
+          '-',
+          '-',
+          '-',
+          cell(units),
+          '-',
+        ]),
+      ]
+    })
     const heading = ['SECRET', 'VERSION', 'SET', 'BY', 'ONLY', 'UNITS', 'MACHINES']
     printList(context, flags, { heading, rows, json: secrets })
     const note = keyNotes[key.state]

@@ -33,6 +33,10 @@ const secretList = wireObject({
       user: text,
       only: withOpenApiDescription('The metadata that a machine must have, as KEY=VALUE', texts),
       units: withOpenApiDescription('The units that name it', texts),
+      otherVersions: withOpenApiDescription(
+        'Those of its units that have another version, during an update or because they were not rolled back',
+        v.optional(v.array(v.object({ version: v.number(), units: texts }))),
+      ),
       machines: withOpenApiDescription('The IDs of the machines that have a grant of it', texts),
       key: withOpenApiDescription(
         'The key that it is encrypted to: current, earlier (during a rotation) or unknown (it must be set again)',

@@ -2,7 +2,7 @@
 import type { FleetSecrets } from '@cluster/fleet-api'
 import { getOrCreate, groupBy, isClusterError } from '@cluster/prelude'
 import { livingKeepers } from '../secrets/keepers.ts'
-import { effectiveVersions, isSettled, secretsOfUnits } from '../secrets/versions.ts'
+import { effectiveVersions, isSettled, type SecretUse, secretsOfUnits } from '../secrets/versions.ts'
 import { agentOnlyDenialMessage } from './access.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
@@ -29,13 +29,17 @@ export const listSecrets: RouteHandler<'listSecrets'> = async ({ registry, readV
     })
     for (const [name, { version, atMs, user, only, recipient }] of effectiveVersions(index, stored)) {
       await nextTurn()
-      const units = sortedSet((uses.get(application) ?? []).filter((use) => use.name === name).map(({ unit }) => unit))
+      const own = (uses.get(application) ?? []).filter((use) => use.name === name)
+      const others = [...groupBy(own, (use) => use.version ?? version)]
+        .filter(([other]) => other !== version)
+        .map(([other, some]) => ({ version: other, units: unitsOf(some) }))
+      const [units, otherVersions] = [unitsOf(own), others.length === 0 ? undefined : others]
       const machines = sortedSet(
         (grants.get(application) ?? []).flatMap((grant) => (grant.names.includes(name) ? grant.machine : [])),
       )
       const age = record?.recipients.indexOf(recipient) ?? -1
       const key = age < 0 ? 'unknown' : age === 0 ? 'current' : 'earlier'
-      secrets.push({ application, name, version, atMs, user, only: [...only], units, machines, key })
+      secrets.push({ application, name, version, atMs, user, only: [...only], units, otherVersions, machines, key })
     }
   }
   const state = record === undefined ? 'none' : keepers.length === 0 ? 'lost' : 'ready'
@@ -63,5 +67,7 @@ export const grantHistory: RouteHandler<'grantHistory'> = async ({ registry, rea
   }
   return { secrets: [...secrets.values()], unreadable }
 }
+
+const unitsOf = (uses: readonly SecretUse[]): string[] => sortedSet(uses.map(({ unit }) => unit))
 
 const sortedSet = (texts: readonly string[]): string[] => [...new Set(texts)].sort()
