@@ -89,13 +89,16 @@ async function issueWithKey(authority: Authority, options: CommonOptions & Omit<
 
 /**
  * The name and the role of the other end of a connection: `readPeer(request.socket)`. It is `undefined` unless the
- * socket is open and TLS has verified the peer's certificate, also on a server with `rejectUnauthorized: false`.
+ * socket is open and TLS has verified the peer's certificate, also on a server with `rejectUnauthorized: false`. A
+ * server with options of its own must refuse renegotiation, as the `secureOptions` of this package do.
  *
  * @throws `pki/invalid-argument`
  */
 export function readPeer(socket: PeerSocket): Peer | undefined {
   validate.argument('socket', socket, is.having('a socket, such as request.socket', 'address'))
-  const der = socket.authorized === true ? socket.getPeerCertificate?.()?.raw : undefined
+  // Node leaves `authorized` true if a renegotiation brings a certificate that fails the verification.
+  const hasFailed = 'authorizationError' in socket && Boolean(socket.authorizationError)
+  const der = socket.authorized === true && !hasFailed ? socket.getPeerCertificate?.()?.raw : undefined
   const certificate = der && tryOrUndefined(() => readCertificate(der))
   if (certificate === undefined) return undefined
   return { name: commonNameOf(certificate.subject) ?? '', role: readApplicationRole(certificate), certificate }

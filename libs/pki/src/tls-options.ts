@@ -1,6 +1,6 @@
 /** The step from issued certificates to a connection of `node:tls` or `node:https`. */
 
-import type { KeyObject } from 'node:crypto'
+import { constants, type KeyObject } from 'node:crypto'
 import { argumentRules as is } from '@cluster/prelude'
 import { rules, validate } from './arguments.ts'
 import { type Authority, renderChain } from './authority.ts'
@@ -20,6 +20,8 @@ export type MutualTlsOptions = {
   /** A server asks each client for a certificate. Override it with `false` for a server that anybody may use. */
   readonly requestCert: true
   readonly rejectUnauthorized: true
+  /** `SSL_OP_NO_RENEGOTIATION`. During a renegotiation of TLS 1.2, Node shows a new certificate before it has verified it. */
+  readonly secureOptions: number
 }
 
 /** Which peers {@link tlsOptionsOf} accepts. */
@@ -78,5 +80,6 @@ export function tlsOptionsOf(
     ...(revocationLists.length > 0 && { crl: revocationLists.map(({ pem }) => pem) }),
     requestCert: true,
     rejectUnauthorized: true,
+    secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
   }
 }

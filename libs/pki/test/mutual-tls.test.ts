@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
@@ -54,6 +55,26 @@ it('reads no peer from a certificate that TLS has not verified', async () => {
   expect(await seenBy({ ...web, rejectUnauthorized: false }, forged)).toBe('unverified')
   expect(await seenBy({ ...web, requestCert: false }, { ca: web.ca })).toBe('unverified')
   expect(readPeer(new Socket())).toBeUndefined()
+})
+
+it('lets no client change its certificate by a renegotiation', async () => {
+  const ann = await issueClientCertificate(root, { subject: 'ann', role: 'reader' })
+  const server = createServer(web, (socket) => socket.on('error', () => undefined).resume())
+  const port = await freePort()
+  await once(server.listen(port, '127.0.0.1'), 'listening')
+  const client = connect(port, '127.0.0.1', { ...ann, maxVersion: 'TLSv1.2', secureOptions: 0 })
+  await once(client, 'secureConnect')
+  const outcome = await new Promise((resolve) => client.on('error', resolve).resume().renegotiate({}, resolve))
+  client.destroy()
+  await once(server.close(), 'close')
+  expect(outcome).toMatchObject({ code: 'ERR_SSL_NO_RENEGOTIATION' })
+})
+
+it('reads no peer after a renegotiation whose certificate has failed the verification', async () => {
+  const { raw } = new X509Certificate((await issueClientCertificate(other, { subject: 'eve', role: 'admin' })).cert)
+  const socket = { address: () => ({}), authorized: true, getPeerCertificate: () => ({ raw }) }
+  const roleWith = (authorizationError: string | null) => readPeer(Object.assign(socket, { authorizationError }))?.role
+  expect([roleWith(null), roleWith('CERT_SIGNATURE_FAILURE')]).toEqual(['admin', undefined])
 })
 
 it("keeps an application's roles apart from a cluster's, and takes none from a request", async () => {
