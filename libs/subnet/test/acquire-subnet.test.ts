@@ -152,6 +152,23 @@ it('notices a takeover that the watch delivers before the answer to a renewal', 
   expect(await listSubnets(kv)).toMatchObject([{ publicIp: '192.0.2.9' }])
 })
 
+it.each(['released', 'lost'])('the release of a %s lease leaves the next lease of the host alone', async (end) => {
+  const { clock, kv, acquire } = createNetwork()
+  await kv.put(configKey, '{"Network":"10.5.0.0/16","SubnetMin":"10.5.7.0","SubnetMax":"10.5.7.0"}')
+  const stored = { network: undefined, subnetLength: undefined }
+  const [oldLine, newLine] = [kv.connect(), kv.connect()]
+  const old = await acquire(1, stored, oldLine)
+  if (end === 'released') await old.release()
+  oldLine.setUnavailable(true)
+  await clock.advance(17_000)
+  oldLine.setUnavailable(false)
+  await using next = await acquire(1, stored, newLine)
+  // The holder cannot write its key again, and still trusts its lease.
+  newLine.setUnavailable(true)
+  await old.release()
+  expect([next.signal.aborted, await acquire(2, stored).catch(codeOf)]).toEqual([false, 'subnet/out-of-subnets'])
+})
+
 it('keeps a reservation without a TTL, also during an outage', async () => {
   const { clock, kv, acquire } = createNetwork()
   await kv.put('/coreos.com/network/subnets/10.5.0.64-26', '{"PublicIP":"192.0.2.1"}')

@@ -59,7 +59,8 @@ export interface SubnetLease extends Handle {
    */
   readonly signal: AbortSignal
   /**
-   * Stops the renewals, and frees the subnet for other hosts. It leaves a key alone that another host has taken.
+   * Stops the renewals, and frees the subnet for other hosts. It leaves a key alone that another host has taken. It does
+   * nothing after a loss or an earlier release, so it cannot delete a lease that this host has acquired since.
    * @throws SubnetError `subnet/timeout`, `subnet/refused`. Call it again, or let the lease expire.
    */
   readonly release: () => Promise<void>
@@ -123,8 +124,12 @@ export async function acquireSubnet(kv: Kv, options: AcquireSubnetOptions): Prom
   })
 
   const { signal, stop } = keepLease({ ...context, clock: options.clock ?? backgroundClock }, lease)
+  /** False after a loss or a release. A key with this host's address may then belong to a later call. */
+  let ownsKey = true
   signal.addEventListener('abort', () => {
-    if (isSubnetError(signal.reason) && signal.reason.code === 'subnet/lease-lost') onLost?.(signal.reason)
+    if (!isSubnetError(signal.reason) || signal.reason.code !== 'subnet/lease-lost') return
+    ownsKey = false
+    onLost?.(signal.reason)
   })
   const handle = createHandle(stop)
   return {
@@ -135,7 +140,9 @@ export async function acquireSubnet(kv: Kv, options: AcquireSubnetOptions): Prom
     signal,
     async release() {
       await handle.close()
+      if (!ownsKey) return
       await callStore(kv, { ...options, signal: undefined }, (call) => deleteOwnLease(call, lease))
+      ownsKey = false
     },
     ...handle,
   }
