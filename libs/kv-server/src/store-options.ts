@@ -22,7 +22,10 @@ export type OpenStoreOptions = {
   readonly joins?: string | undefined
   /** Where to listen for the other members. Default: host and port of this member's URL. */
   readonly listen?: ListenAddress | undefined
-  /** For members with `https` URLs: this member's `key` and `cert`, and the `ca` that signed those of all members. */
+  /**
+   * For `https` URLs: this member's `key` and `cert`, and the `ca` that signed those of all members. A member's certificate
+   * must be valid for both a server and a client, and the holder of any such certificate of `ca` counts as a member.
+   */
   readonly tls?: PeerTls | undefined
   /** Allows member URLs beyond loopback without `tls.ca`. Any host that reaches the port can then change the keys. */
   readonly trustsNetwork?: boolean | undefined

@@ -1,6 +1,7 @@
 /** Validates a member's settings, and derives from them the cluster ID, bootstrap log entry and peer listener. */
-import { createHash } from 'node:crypto'
+import { createHash, X509Certificate } from 'node:crypto'
 import { isLocalOnly, type ListenAddress, type PeerTls } from '@cluster/http'
+import { tryOrUndefined } from '@cluster/prelude'
 import { ReplicaError } from './errors.ts'
 import { encodeInitialMembers } from './founding.ts'
 
@@ -17,7 +18,10 @@ export type ClusterSettings = {
   readonly joins?: string | undefined
   /** Where to listen; default: host and port of this member's URL. */
   readonly listen?: ListenAddress | undefined
-  /** For `https` URLs: this member's `key` and `cert`, and the `ca` that signed those of all members. */
+  /**
+   * For `https` URLs: this member's `key` and `cert`, and the `ca` that signed those of all members. A member's certificate
+   * must be valid for both a server and a client, and the holder of any such certificate of `ca` counts as a member.
+   */
   readonly tls?: PeerTls | undefined
   /** Allows listening beyond loopback without `tls.ca`. Any host that reaches the port can then change the state. */
   readonly trustsNetwork?: boolean | undefined
@@ -41,6 +45,7 @@ export function resolveClusterSettings({ id, members, joins, listen, tls, trusts
       'set tls with a ca, or trustsNetwork',
     )
   }
+  checkExtKeyUsage(id, tls?.cert)
   const listed = all.map(({ id, url }) => ({ id, peerUrls: [url] }))
   return {
     url,
@@ -49,11 +54,23 @@ export function resolveClusterSettings({ id, members, joins, listen, tls, trusts
     clusterId: joins ?? createHash('sha256').update(JSON.stringify(all)).digest('hex').slice(0, 16),
     founding: joins === undefined ? encodeInitialMembers(listed) : null,
     peerPort: {
-      listen: [{ address, tls }],
+      // A member can change the whole state, so the certificate of a mere client of the same CA is not enough.
+      listen: [{ address, tls: tls && { ...tls, allowedClients: tls.allowedClients ?? ('peers' as const) } }],
       members: listed,
       configured: { own: [url], all: all.map((member) => member.url) },
     },
   }
+}
+
+/** The OIDs of the extended key usages serverAuth and clientAuth (RFC 5280 §4.2.1.12). */
+const peerUsages = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2']
+
+/** The other members would only cut the connection. A malformed certificate is reported when the port opens. */
+function checkExtKeyUsage(id: string, cert: PeerTls['cert']): void {
+  const usages = cert === undefined ? undefined : tryOrUndefined(() => new X509Certificate(cert).keyUsage)
+  if (usages === undefined || peerUsages.every((usage) => usages.includes(usage))) return
+  const hint = "issue it with serverAuth and clientAuth; in @cluster/pki, use issueCertificate with profile: 'peer'"
+  throw invalidMember(id, 'tls.cert is not valid for both a server and a client', hint)
 }
 
 type Addressed = { readonly id: string; readonly url: string }
