@@ -129,7 +129,7 @@ function checkCertificate(
   name?: string,
 ): readonly Finding[] {
   const authorities = ca === undefined ? [] : readCertificates(ca)
-  const revocationLists = crl === undefined ? undefined : readRevocationLists(crl)
+  const revocationLists = crl === undefined ? undefined : readRevocationLists([crl].flat().join('\n'))
   const findings = check(certificate, { authorities, intermediates, purpose: about, name, revocationLists })
   return findings.flatMap(({ kind, severity, message, hint }) => {
     // Without `--ca-file`, Node's root certificates apply; the test connection shows if they cover the issuer.

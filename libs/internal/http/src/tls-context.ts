@@ -177,7 +177,10 @@ export class TlsContext {
   #take(options: TlsCredentials): void {
     const { key, cert, ca, crl, files, minVersion, maxVersion, cipherSuites = tls12CipherSuites } = options
     const authorities = ca === undefined ? [] : readFrom(files?.caFile ?? 'ca', () => readCertificates(ca))
-    const lists = crl === undefined ? undefined : readFrom(files?.crlFile ?? 'crl', () => readRevocationLists(crl))
+    const lists =
+      crl === undefined
+        ? undefined
+        : readFrom(files?.crlFile ?? 'crl', () => readRevocationLists([crl].flat().join('\n')))
     const context = {
       ...(key === undefined ? {} : { key }),
       ...(cert === undefined ? {} : { cert }),

@@ -13,8 +13,8 @@ export type TlsCredentials = {
   readonly cert?: string
   /** The trusted CAs. They replace Node's root certificates. */
   readonly ca?: string
-  /** CRLs. If given, each CA in the peer's chain needs a current one. */
-  readonly crl?: string
+  /** CRLs, in one text or in several. If given, each CA in the peer's chain needs a current one. */
+  readonly crl?: string | readonly string[]
   /** The files that the texts came from. If given, they are reloaded when they change. */
   readonly files?: TlsFiles
   /** The range of protocol versions. Default: TLS 1.2 and 1.3. */
