@@ -187,6 +187,7 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
       void (await runClient(withLocalPaths(imageRemovalCommand(fileSet), directory), environment)),
     findStoppedRequirements: async (name, requirements) =>
       (await ask({ method: 'stopped-requirements', name, requirements: [...requirements] })).stopped ?? [],
+    hasQueuedJob: async (name) => (await ask({ method: 'queued-job', name })).isQueued === true,
     setFencingDeadline: async (name, { stopAtMs, killAtMs }) => {
       // Convert to ms since boot. Read that clock first, so a pause between the readings makes the deadline earlier.
       const offsetMs = msSinceBoot() - clock.monotonicMs()

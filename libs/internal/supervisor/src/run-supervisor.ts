@@ -105,6 +105,8 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
         return {}
       case 'stopped-requirements':
         return { stopped: supervisor.findStoppedRequirements(body.name, body.requirements) }
+      case 'queued-job':
+        return { isQueued: supervisor.hasQueuedJob(body.name) }
       case 'set-fencing-deadline':
         supervisor.setFencingDeadline(body.name, body.deadline)
         return {}

@@ -171,6 +171,7 @@ export async function createSupervisor(options: SupervisorOptions) {
       if (run !== undefined && 'advanceStamp' in run) run.advanceStamp(atMs)
     },
     findStoppedRequirements: jobs.findStoppedRequirements,
+    hasQueuedJob: (name: string): boolean => jobs.of(name) !== undefined,
     /** Runs `ExecReload=`, and waits for its end. */
     reloadUnit: async (name: string): Promise<void> => {
       requireManageableName(name)

@@ -28,7 +28,10 @@ const requestSchema = v.object({
     v.object({ method: v.picklist(['list', 'reload']) }),
     v.object({ method: v.literal('load'), name: v.string(), unit: v.object({ text: v.string(), hash: v.string() }) }),
     v.object({ method: v.literal('unload'), name: v.string(), timeoutMs: v.number() }),
-    v.object({ method: v.picklist(['start', 'stop', 'restart', 'reload-unit', 'read']), name: v.string() }),
+    v.object({
+      method: v.picklist(['start', 'stop', 'restart', 'reload-unit', 'read', 'queued-job']),
+      name: v.string(),
+    }),
     // Sets when a unit must be stopped and killed so that it never runs on two machines. Times are ms since boot.
     v.object({
       method: v.literal('set-fencing-deadline'),
@@ -52,6 +55,7 @@ const replySchema = v.object({
   units: v.optional(v.array(v.tuple([v.string(), runtimeSchema]))),
   text: v.optional(v.string()),
   stopped: v.optional(v.pipe(v.array(v.object({ unit: v.string(), isActive: v.boolean() })), v.readonly())),
+  isQueued: v.optional(v.boolean()),
   /** Why the command of a health check failed. */
   probeFailure: v.optional(v.string()),
   error: v.optional(

@@ -42,7 +42,7 @@ import { createReloadJobs } from './reload-jobs.ts'
 import { captureTransientUnit, runAsTransientUnit } from './run-as-unit.ts'
 import { stopAndWait } from './stop-and-wait.ts'
 import { findStoppedRequirements } from './stopped-requirements.ts'
-import { managerCallForUnit } from './systemd-bus.ts'
+import { hasQueuedJob, managerCallForUnit } from './systemd-bus.ts'
 import { createSystemdClient } from './systemd-client.ts'
 import { advanceTimerStamp } from './timer-stamp.ts'
 import { createUnitInstaller } from './unit-installer.ts'
@@ -259,6 +259,7 @@ export async function openDbusUnitManager({
     },
     removeImages: async (fileSet) => void (await runAsTransientUnit(imageRemovalCommand(fileSet))),
     findStoppedRequirements: async (name, requirements) => findStoppedRequirements(connection(), name, requirements),
+    hasQueuedJob: async (name) => hasQueuedJob(connection(), name),
     setFencingDeadline: async (name, deadline) => guards.setDeadline(name, deadline),
     advanceTimerStamp: async (name, atMs) => {
       if (await isLoaded(name)) await advanceTimerStamp(name, atMs)

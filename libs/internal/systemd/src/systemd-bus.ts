@@ -92,6 +92,13 @@ export async function listUnits(connection: BusConnection, names: readonly strin
   })
 }
 
+/** Implements `UnitManager.hasQueuedJob`. The property `Job` is an ID and a path, and the ID is 0 without a job. */
+export async function hasQueuedJob(connection: BusConnection, name: string): Promise<boolean> {
+  const question = { what: `job of ${name}`, path: unitObjectPath(name), from: unitInterface, key: 'Job' }
+  const [id] = dbusArrayItems(await readProperty(connection, question))
+  return Number(id) > 0
+}
+
 /** Whether systemd has an active unit of this name that has no unit file, such as a manual mount. */
 export async function isActiveWithoutUnitFile(connection: BusConnection, name: string): Promise<boolean> {
   // Unlike `LoadUnit`, `GetUnit` finds only units that are already in memory.

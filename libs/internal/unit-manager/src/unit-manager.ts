@@ -208,6 +208,13 @@ export interface UnitManager extends Handle {
    */
   findStoppedRequirements(name: string, requirements: readonly string[]): Promise<readonly StoppedRequirement[]>
   /**
+   * Whether a start, stop or restart of a loaded unit is queued or under way at this moment, whoever has asked for it. The
+   * start of a oneshot lasts until its run has ended. Unlike `list`, this never answers from a cache.
+   *
+   * @throws SystemdError `systemd/unavailable`
+   */
+  hasQueuedJob(name: string): Promise<boolean>
+  /**
    * Lets an `AtMostOne=true` unit run until `deadline`, replacing its previous deadline. The machine enforces it even
    * if the calling process has died. Does nothing for other units.
    *

@@ -267,6 +267,22 @@ export const contractCases: readonly ContractCase[] = [
       }),
   },
   {
+    name: 'a start counts as queued while it waits for another unit, also if that unit has pulled it in',
+    run: (open) =>
+      withUnits(open, ['contract-long.service', 'contract-next.service'], async (units) => {
+        const [first, next] = ['contract-long.service', 'contract-next.service']
+        await units.load(
+          first,
+          loadableUnit(`[Unit]\nWants=${next}\n[Service]\nType=oneshot\nExecStart=/bin/sleep infinity\n`),
+        )
+        await units.load(next, loadableUnit(`[Unit]\nAfter=${first}\n[Service]\nType=oneshot\nExecStart=/bin/true\n`))
+        await units.reload()
+        strictEqual(await units.hasQueuedJob(next), false)
+        await units.start(first)
+        deepStrictEqual([await units.hasQueuedJob(first), await units.hasQueuedJob(next)], [true, true])
+      }),
+  },
+  {
     name: 'a required oneshot that has just ended does not count as stopped',
     run: (open) =>
       withUnits(open, ['contract-after.service', 'contract-before.service'], async (units) => {

@@ -93,6 +93,10 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
       requireConnection()
       return machine.jobs.findStoppedRequirements(name, requirements)
     },
+    hasQueuedJob: async (name) => {
+      requireConnection()
+      return machine.jobs.of(name) !== undefined
+    },
     setFencingDeadline: async (name, deadline) => {
       requireOpen()
       fencer.setDeadline(name, deadline)

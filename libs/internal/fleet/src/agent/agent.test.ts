@@ -52,6 +52,7 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
     pullImage: (...given) => manager.pullImage(...given),
     removeImages: (fileSet) => manager.removeImages(fileSet),
     findStoppedRequirements: (...given) => manager.findStoppedRequirements(...given),
+    hasQueuedJob: (name) => manager.hasQueuedJob(name),
     unload: (name) => manager.unload(name),
     reload: () => manager.reload(),
     start: (name) => manager.start(name),
