@@ -114,6 +114,41 @@ describe('the run of a timer', () => {
     expect((await jobs.type(remedy)).text).not.toContain('Waiting')
   })
 
+  it('cannot begin in the moment of a move: its timer is stopped before the job leaves', async () => {
+    const jobs = await plainJob()
+    const from = await jobs.systemd()
+    await jobs.finish()
+    const before = from.calls().length
+    expect(await jobs.type('move job')).toMatchObject({ exit: 0 })
+    const calls = from
+      .calls()
+      .slice(before)
+      .filter((call) => /^(stop|unload) /.test(call))
+    expect(calls[0]).toBe('stop job.timer')
+  })
+
+  it('ends before an update of a unit on another machine that it depends on', async () => {
+    const server = (...lines: string[]) => service(...lines, '[X-Fleet]', 'MinReadySec=0', 'Conflicts=job.*')
+    const files = {
+      'a/db.service': server(),
+      'a/job.service': oneshot('[X-Fleet]', 'StartAfter=db.service'),
+      'a/job.timer': timer,
+    }
+    const jobs = await runningTimerJob(files, 'apply a/')
+    const invocations = () =>
+      jobs.world.cluster.machines.map(({ systemd }) => systemd.runtimeOf('db.service')?.invocationId)
+    const before = invocations()
+    jobs.write({ 'a/db.service': server('Nice=1') })
+    await jobs.type('apply a/', 1000)
+    await advance(jobs.world, 8000)
+    expect(invocations()).toEqual(before)
+    expect((await jobs.type('status')).text).toMatch(/the job job.service is running on m\d/)
+    await jobs.finish()
+    await advance(jobs.world, 8000)
+    expect(await isInState(jobs.world, 'done')).toBe(true)
+    expect((await jobs.systemd()).runtimeOf('job.timer')?.activeState).toBe('active')
+  })
+
   const job = oneshot('[Unit]', 'Requires=db.service', '[X-Fleet]', 'MachineOf=db.service')
   const db = (...lines: string[]) => service(...lines, '[X-Fleet]', 'MinReadySec=0')
   it.each([

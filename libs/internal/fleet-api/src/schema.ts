@@ -220,6 +220,10 @@ export const agentUnitReportSchema = wireObject({
     'The ID of the last order that the agent took; job is of this order or later',
     optionalString,
   ),
+  quiesced: withOpenApiDescription(
+    "The IDs of the leader's requests that the agent acknowledges: this job does not run, and its triggers are stopped",
+    v.optional(v.pipe(v.array(v.number()), v.readonly())),
+  ),
   isStoppedByTarget: withWireName(
     'stoppedByTarget',
     v.optional(v.literal(true)),

@@ -43,7 +43,7 @@ const report = {
   checked: below('report', 'ports order'),
   own: below(
     'report',
-    `fetch.hash hasEnded health.status inspecting invocation job.kind job.result outdated machineText optionsHash restarts
+    `fetch.hash hasEnded health.status inspecting invocation job.kind job.result outdated machineText optionsHash quiesced restarts
     refusedText start.status start.outcome startedAtMs stoppedByTarget timer.nextElapseMs wasStopped ${below(reasons, 'kind')}`,
   ),
   shown: below(
@@ -87,7 +87,7 @@ const claims: Readonly<Record<string, Classes & { readonly schema?: unknown; rea
   'FLEET/data-reports/*/ID': {
     schema: dataReportSchema,
     valid: {},
-    checked: 'task.id task.phase',
+    checked: 'pause task.id task.phase',
     own: `run.endedAtMs ${below('run.snapshot task.result.snapshot', 'id atMs bytes')}`,
     shown: `${below('run.snapshots', 'id atMs bytes')} ${below('run.failure task.result.failure', 'kind text hint')}
       run.skipped task.result.skipped task.result.setAside`,

@@ -197,9 +197,12 @@ export {
 } from './revision-instances.ts'
 export { bindSecrets, mayNeedSecrets, revisionSecrets, type SecretVersions, secretSetOf } from './secret-binding.ts'
 export {
+  appliesTo,
   type GroupSteps,
   groupOf,
   groupStepsSchema,
+  type QuiesceRequest,
+  quiesceRequestSchema,
   rebalanceCause,
   type Step,
   type StepRequest,

@@ -7,14 +7,14 @@ import type { Stored } from './facts/fact.ts'
 import { stepWaitSchema } from './facts/wait.ts'
 
 const stepSchema = v.object({
-  /** `transfer`: a move with data or a restore stops the instance. Its backup record says what happens. */
+  /** `transfer`: a move with data, a restore or a backup stops the instance. Its backup record says what happens. */
   kind: v.picklist(['update', 'move', 'restart', 'transfer']),
   unit: v.string(),
   /** The instance's machine when the step was written; a moving unit leaves it. */
   machine: v.optional(v.string()),
   /** `update`: the hash of the text that the instance gets. */
   hash: v.optional(v.string()),
-  /** `restart`: the ID of the order. `transfer`: the ID of the transfer. */
+  /** `restart`: the ID of the order. `transfer`: the ID of the transfer, or the invocation of the backup. */
   order: v.optional(v.string()),
   /** Other units that go down with the instance. The step counts in their groups, too. */
   interrupts: v.optional(v.array(v.string())),
@@ -29,6 +29,23 @@ const stepSchema = v.object({
 
 /** One step. The leader stores it before it acts, so the next leader can finish it. */
 export type Step = Stored<typeof stepSchema>
+
+export const quiesceRequestSchema = v.object({
+  /** The job. */
+  unit: v.string(),
+  /** Absent: on whichever machine the job is, or comes to. */
+  machine: v.optional(v.string()),
+  /** When the request was first made, in milliseconds since the Unix epoch. An earlier request has another ID. */
+  id: v.number(),
+  /** The action is done, so the agent may start the job again. Its triggers stay stopped. */
+  mayStart: v.optional(v.literal(true)),
+})
+
+/** The leader's request that a job ends its run and begins no other. The job's agent acknowledges the `id`. */
+export type QuiesceRequest = Stored<typeof quiesceRequestSchema>
+
+/** Whether a request is addressed to the agent of this machine. */
+export const appliesTo = ({ machine }: QuiesceRequest, id: string): boolean => (machine ?? id) === id
 
 const recoverySchema = v.object({
   /** The unit's name, followed by `/MACHINE` for a global unit. */
@@ -49,6 +66,8 @@ export type Recovery = Stored<typeof recoverySchema>
 export const groupStepsSchema = v.object({
   steps: v.array(stepSchema),
   waitsFor: v.optional(stepWaitSchema),
+  /** The requests of the steps that are under way, and of the changes that are next. */
+  quiesce: v.optional(v.array(quiesceRequestSchema)),
   /** The instances above the group's count. The scheduler does not count them for `Spread=`. */
   spares: v.optional(v.array(v.string())),
   /** Those of `spares` that stand in for an instance, or have done so, with their companions. The others are leaving. */

@@ -65,6 +65,10 @@ export function createFakeCluster(onWrite?: (write: Write) => void) {
   const crashing = new Set<string>()
   /** The jobs whose run does not end. */
   const working = new Set<string>()
+  /** `UNIT/MACHINE/ID` of each request that an agent acknowledges. */
+  const acknowledged = new Set<string>()
+  /** The invocations of the backups that ask for a pause, by unit. */
+  const pauses = new Map<string, string>()
   const timers: Timers = new Map()
   /** The starts and stops of processes: `start web@1 v2`, `stop web@4`. */
   const log: string[] = []
@@ -89,10 +93,14 @@ export function createFakeCluster(onWrite?: (write: Write) => void) {
       ),
     run: (unit, machine) => (state.isSilent ? undefined : runs.get(`${unit}/${machine}`)),
     jobRunSinceMs: (unit, machine) => (runs.get(`${unit}/${machine}`)?.isExecuting ? 0 : undefined),
+    isAcknowledged: ({ unit, id }, machine) => acknowledged.has(`${unit}/${machine}/${id}`),
+    jobsNeeding: (unit) =>
+      [...naming('After', unit), ...naming('Requires', unit)].filter((name) => units.get(name)?.settings?.isOneshot),
     isLoaded: (unit) => [...runs.keys()].some((key) => key.startsWith(`${unit}/`)),
     steps: (name) => steps.get(name),
     allSteps: () => steps,
     transfer: () => undefined,
+    backupPause: (unit) => pauses.get(unit),
     request: (unit) => requests.get(unit),
     order: (unit, machine) => orders.get(`${unit}/${machine}`),
     nextOrder: () => `${state.nowMs}`.padStart(13, '0'),
@@ -232,6 +240,9 @@ export function createFakeCluster(onWrite?: (write: Write) => void) {
       for (const key of runs.keys())
         if (!wanted.has(key) && runs.delete(key)) log.push(`stop ${short(key.slice(0, -3))}`)
       for (const [key, unit] of wanted) runUnit(unit, key)
+      acknowledged.clear()
+      for (const { unit, id } of [...steps.values()].flatMap(({ quiesce = [] }) => quiesce))
+        for (const machine of working.has(unit) ? [] : machines.keys()) acknowledged.add(`${unit}/${machine}/${id}`)
       each?.()
     }
     return log.splice(0)
@@ -266,6 +277,7 @@ export function createFakeCluster(onWrite?: (write: Write) => void) {
     sick,
     crashing,
     working,
+    pauses,
     timers,
     application,
     commit,

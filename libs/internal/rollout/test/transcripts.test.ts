@@ -21,9 +21,12 @@ function describeWrite(write: Write): readonly string[] {
       return state === write.before.state ? [] : [`${write.name} is ${state}${why}`]
     }
     case 'steps': {
-      const { steps = [], waitsFor } = { ...write.after }
+      const { steps = [], waitsFor, quiesce } = { ...write.after }
       const names = steps.map(({ kind, unit }) => `${kind} ${unit}`).join(', ') || 'none'
-      return [`steps of ${write.group}: ${names}${waitsFor ? `; waits: ${describeWait(waitsFor)}` : ''}`]
+      const asked = quiesce?.filter(({ mayStart }) => !mayStart).map(({ unit }) => `; asks to quiesce ${unit}`) ?? []
+      return [
+        `steps of ${write.group}: ${names}${asked.join('')}${waitsFor ? `; waits: ${describeWait(waitsFor)}` : ''}`,
+      ]
     }
     case 'create':
       return [`create ${write.unit} with ${versionOf(write.text)}`]

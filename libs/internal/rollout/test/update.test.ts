@@ -372,8 +372,9 @@ describe('a renamed job', () => {
   const upgrade = group('upgrade', 'v1', '[Service]\nType=oneshot')
   function clusterInRun() {
     const cluster = clusterWith(job('v1'))
-    cluster.working.add('migrate.service')
     cluster.commit([job('v2')])
+    cluster.pass(1)
+    cluster.working.add('migrate.service')
     expect(cluster.pass(5)).toEqual(['start migrate v2'])
     return cluster
   }

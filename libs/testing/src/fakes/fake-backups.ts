@@ -30,6 +30,8 @@ export type FakeBackups = {
   readonly faults: Map<DataTask['action'] | 'backup', DataFailure | 'hang'>
   /** The orders that the agent has written, by service. */
   readonly orders: Map<string, BackupOrders>
+  /** The services whose present run wants to stop the units, or has stopped them. */
+  readonly wantedPauses: Set<string>
   /** The tasks that run now. */
   readonly tasks: ReadonlySet<DataTask>
   /** Ends the present run of a backup's service with a snapshot or a failure. For a `FakeHost` that runs the service. */
@@ -51,6 +53,7 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
   const faults: FakeBackups['faults'] = new Map()
   const orders = new Map<string, BackupOrders>()
   const results = new Map<string, { readonly invocation: string; readonly result: BackupResult }>()
+  const wantedPauses = new Set<string>()
   const tasks = new Set<DataTask>()
   /** The IDs of the transfers whose data is in place. */
   const installed = new Set<string>()
@@ -130,6 +133,7 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
       if (results.get(job)?.invocation !== invocation && activeState === 'inactive' && !wasStopped) finishRun(job)
       return results.get(job)?.result
     },
+    isPauseWanted: async (job) => wantedPauses.has(job),
     async run(_job, task, signal) {
       if (task.action === 'install' && !installed.has(task.id)) setAside(task.set)
       tasks.add(task)
@@ -145,5 +149,5 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
     orders.clear()
     results.clear()
   }
-  return { disk, repository, faults, orders, tasks, finishRun, reboot, jobs }
+  return { disk, repository, faults, orders, wantedPauses, tasks, finishRun, reboot, jobs }
 }

@@ -31,25 +31,33 @@ export function spawnBackup(host: BackupHost, { unit, argv, exit }: FakeProcessR
     exit({ kind: 'exited', status: isSaved ? 0 : 1 })
   }
 
-  after(passMs, () => {
-    const { set, starting = [] } = backups.orders.get(unit) ?? {}
+  const lastPass = (): unknown => {
+    const { set, starting = [], awaitsStep } = backups.orders.get(unit) ?? {}
     const fault = backups.faults.get('backup')
     if (set === undefined || typeof fault === 'object') return finish()
     const hang = (): void => after(set.pauseMs, () => finish({ kind: 'pause-limit', text: 'restic does not answer' }))
     if (set.mode === 'live') return fault === 'hang' ? hang() : finish()
     if (starting.length > 0) return finish({ kind: 'not-ready', text: `${starting.join(' ')} is not ready` })
+    // Like the real program, it waits for the jobs of its own set by itself.
+    const isRunning = (name: string): boolean => name !== unit && systemd.runtimeOf(name)?.activeState === 'activating'
+    if (set.units.some(isRunning)) return after(200, lastPass)
+    backups.wantedPauses.add(unit)
+    if (awaitsStep) return after(200, lastPass)
     for (const name of set.writers) paused.add(name)
     const release = systemd.pause(set.writers, () => fault === 'hang' || after(passMs, finish))
     resume = () => {
       for (const name of set.writers) paused.delete(name)
       release()
     }
-    hang()
-  })
+    return hang()
+  }
+
+  after(passMs, lastPass)
   return {
     terminate: () => after(0, () => exit({ kind: 'killed', signal: 15 })),
     onEnded() {
       ended.abort('ended')
+      backups.wantedPauses.delete(unit)
       // In a reboot, the fake systemd is still forgetting its units.
       queueMicrotask(resume)
     },

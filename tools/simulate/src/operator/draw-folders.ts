@@ -63,7 +63,13 @@ const timedJob = ({ maybe, pick }: Draw, stem: string, suffix: string): readonly
   file(
     `${stem}.timer`,
     'other',
-    pick('OnCalendar=*:*:5/20 Persistent=true', 'OnCalendar=03:00', 'OnActiveSec=5 OnUnitInactiveSec=20'),
+    // A timer that elapses every second fires right at each step.
+    pick(
+      'OnCalendar=*:*:5/20 Persistent=true',
+      'OnCalendar=*:*:*',
+      'OnCalendar=03:00',
+      'OnActiveSec=5 OnUnitInactiveSec=20',
+    ),
   ),
 ]
 
@@ -101,6 +107,7 @@ function application(draw: Draw): Folder {
         'job',
         `work=${pick(1, 8, 40)} ReadyTimeoutSec=20`,
         maybe(0.3, 'RemainAfterExit=yes'),
+        maybe(hasDatabase ? 0.6 : 0, 'StartAfter=db.service'),
       ),
     chance(0.3) && timedJob(draw, 'shop/dump', 'service'),
     chance(0.2) && sidekick('shop/side@.service', 'web'),
@@ -187,9 +194,11 @@ function folderWithBackups(draw: Draw): Folder {
   const photos = file('shop/photos.service', 'database', volumeInVariable(draw, 0.2), 'Port=82 MachineOf=db.service')
   const [dump, timer] = timedJob(draw, 'shop/dump', 'service')
   const queue = saved('shop/queue@.service', `Replicas=${pick(2, 3)} MaxUnavailable=1 Port=auto StateDirectory=q-%i`)
+  const migration = file('shop/migrate.service', 'job', `work=${pick(8, 40, 70)} StartAfter=db.service`)
   const files = [
     pick(
       [db],
+      [db, migration],
       [db, uploads],
       [db, photos],
       [db, dump && { ...dump, settings: `${dump.settings} MachineOf=db.service` }, timer],

@@ -16,7 +16,7 @@ import { type Failure, failureKey } from '../oracle/promises.ts'
 import { checkSettles, typeRemedies } from '../oracle/settling.ts'
 import { checkStart } from '../oracle/starts.ts'
 import { checkVersions } from '../oracle/versions.ts'
-import { checkServerStop, checkWork } from '../oracle/work.ts'
+import { checkDependentJobs, checkServerStop, checkWork } from '../oracle/work.ts'
 import { type Cluster, createCluster } from './cluster.ts'
 import { renderComposeProject } from './compose-project.ts'
 import { type CommandStep, parseScript, type Settings, type Step } from './script.ts'
@@ -86,10 +86,11 @@ function createRun(settings: Settings) {
     log(`    ${machine} ${unit} v${flags.version ?? 0} ${event}${event === 'end' ? ` (${status ?? 'killed'})` : ''}`)
     checkData(operator, event, process)
     if (event === 'start') checkStart(operator, process)
-    // `BackupMode=stop` asks for the pause, which is no step.
-    if (event !== 'stop' || process.isPaused) return
+    if (event !== 'stop') return
     checkWork(operator, process)
-    checkServerStop(operator, process)
+    checkDependentJobs(operator, process)
+    // `BackupMode=stop` asks for the pause, and no command does.
+    if (!process.isPaused) checkServerStop(operator, process)
     void checkBudget(operator, process)
   }
 

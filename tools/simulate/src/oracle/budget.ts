@@ -22,9 +22,7 @@ export async function checkBudget(observation: Observation, stopped: Process): P
   const stopMs = nowMs()
   // The cluster may not know yet of an instance that has just died.
   const hasJustDied = (each: Process): boolean =>
-    each.readyMs !== undefined &&
-    (each.isPaused || each.stopMs === undefined) &&
-    (each.endMs ?? each.stopMs ?? 0) > stopMs - detectionMs
+    each.readyMs !== undefined && each.stopMs === undefined && (each.endMs ?? each.stopMs ?? 0) > stopMs - detectionMs
   const group = processes.filter((each) => stemOf(each.unit) === stemOf(unit))
   const serving = new Set(
     group

@@ -80,6 +80,28 @@ export function checkWork(observation: Observation, process: Process): void {
   }
 }
 
+/** A server is not stopped under a job of its application that is at work and names it in `StartAfter=`, on any machine. */
+export function checkDependentJobs(observation: Observation, server: Process): void {
+  const { processes, detectionMs, report } = observation
+  const isUndisturbed = ({ machine, startMs }: Process): boolean =>
+    isConnected(observation, findMachine(observation, machine)) &&
+    (findMachine(observation, machine)?.unreachableMs ?? 0) <= startMs - detectionMs
+  const job = processes.find(
+    (each) =>
+      each.isJob &&
+      (each.stopMs ?? each.endMs) === undefined &&
+      readSetting(each.text, 'StartAfter') === server.unit &&
+      isUndisturbed(each),
+  )
+  if (job === undefined || server.isFaulty || !isConnected(observation, findMachine(observation, server.machine)))
+    return
+  const commands = commandsSince(observation, server.startMs, 'stop', 'unload', 'destroy', 'restart', 'start', 'submit')
+  const isNamed = commands.some((command) => affects(observation, command, server))
+  const isForced = observation.commands.some(({ argv }) => argv.includes('--force'))
+  if (!isNamed && !isForced)
+    report('work', 'job-loses-server', `${server.unit} is stopped on ${server.machine} while ${job.unit} is at work`)
+}
+
 /** Whether this `apply` has asked for another version of the process. Its update may come long after the command. */
 const isOutdated = ({ unit, flags }: Process, apply: Command | undefined): boolean =>
   [...(apply?.files ?? [])].some(

@@ -5,7 +5,7 @@
  */
 import type { ClusterView, RegistryUnit } from '@cluster/fleet'
 import { type AgentUnitReport, isUnitReady } from '@cluster/fleet-api'
-import { groupOf } from '@cluster/rollout'
+import { appliesTo, groupOf } from '@cluster/rollout'
 import { keyspace, type Process, type SimMachine, textOn, versionOf, type World } from './world.ts'
 
 export type Agent = ReturnType<typeof createAgent>
@@ -99,6 +99,7 @@ export function createAgent(world: World, machine: SimMachine) {
       stop(name, process)
     process.isOutdated = !isIdle(process) && (process.version !== version || isOrdered)
     if (!isIdle(process) || unit.targetState !== 'launched') return
+    if (requestsFor(view, name).some(({ mayStart }) => !mayStart)) return
     const states = (group: string) =>
       [...view.states].flatMap(([other, all]) => (groupOf(other) === group ? [...all.values()] : []))
     if (
@@ -114,6 +115,9 @@ export function createAgent(world: World, machine: SimMachine) {
       run(name, Object.assign(process, { version, restarts: 0 }))
     }
   }
+
+  const requestsFor = (view: ClusterView, name: string) =>
+    view.records.jobRuns.get(name)?.requests.filter((request) => appliesTo(request, id)) ?? []
 
   const isUpElsewhere =
     ({ machines }: ClusterView) =>
@@ -131,11 +135,14 @@ export function createAgent(world: World, machine: SimMachine) {
     }
     for (const [name, process] of processes) {
       const { hash, phase, isOutdated, invocation, restarts, order } = process
-      const summary = `${hash} ${phase} ${isOutdated} ${invocation} ${restarts} ${order}`
+      const quiesced = phase === 'starting' ? [] : requestsFor(view, name).map((request) => request.id)
+      const summary = `${quiesced} ${hash} ${phase} ${isOutdated} ${invocation} ${restarts} ${order}`
       if (published.get(name) === summary) continue
       published.set(name, summary)
       const state = stateOf(name, process)
-      void registry.agent.keys.unitState(name, id).put({ ...state, loadState: 'loaded', machine: id, hash })
+      void registry.agent.keys
+        .unitState(name, id)
+        .put({ ...state, report: { ...state.report, quiesced }, loadState: 'loaded', machine: id, hash })
       const unit = view.units.get(name)
       if (unit?.machine !== id) continue
       if (state.report.hasEnded && invocation > 0)

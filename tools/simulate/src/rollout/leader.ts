@@ -7,10 +7,11 @@ import {
   createRegistry,
   createRolloutPlanner,
   homesBeforeTask,
+  nextJobRuns,
   planDataRecords,
   swapDataRecord,
 } from '@cluster/fleet'
-import type { Write } from '@cluster/rollout'
+import { factKey, type Write } from '@cluster/rollout'
 import { defaultPolicy, describeTaskReason } from '@cluster/scheduler'
 import { runSync } from '@cluster/scheduler/internal'
 import { violated } from '@cluster/testing/internal/sim'
@@ -29,6 +30,7 @@ const runKinds: ReadonlySet<string> = new Set([
   'application',
   'owner',
   'machine-text',
+  'job-runs',
   'unit-text',
 ])
 
@@ -112,6 +114,19 @@ export function createLeader(world: World, checker: Checker, faults: { deposeRat
     }
   }
 
+  /** One round of the loop that stores the runs of jobs, and passes requests on to the agents. */
+  async function recordJobs({ lossConfirmedAtMs }: NonNullable<typeof current>): Promise<void> {
+    const view = world.view()
+    const isLost = (machine: string): boolean => lossConfirmedAtMs(machine) <= timeline.nowMs
+    for (const name of view.units.keys()) {
+      const [before, after] = [
+        view.records.jobRuns.get(name),
+        nextJobRuns(name, { view, isLost, wallMs: timeline.nowMs }),
+      ]
+      if (factKey(before) !== factKey(after)) await registry.engine.keys.jobRuns(name).swap(before, after, signal)
+    }
+  }
+
   /** One round of the rollout controller. */
   async function rollOut({ agenda, plan }: NonNullable<typeof current>): Promise<void> {
     const view = world.view()
@@ -153,6 +168,7 @@ export function createLeader(world: World, checker: Checker, faults: { deposeRat
         current ??= beginLeadership()
         try {
           await (isPlacementDue && (!isDue || chance(0.5)) ? place(current) : rollOut(current))
+          await recordJobs(current)
         } catch (error) {
           if (error !== deposed) throw error
         }

@@ -30,6 +30,7 @@ import {
   unitBatchArrivalWindowMs,
 } from './managed-units.ts'
 import { markFencedUnits, observeUnits, pendingUnitCommands } from './observe.ts'
+import { type Acknowledgements, acknowledge } from './quiesce.ts'
 import type { RegistrationStatus } from './registration.ts'
 import { type AgentRoundPlan, machineOfWaitReasonKind, planAgentRound } from './round-plan.ts'
 import type { SecretSets } from './secret-sets.ts'
@@ -81,6 +82,7 @@ export function createAgent(options: AgentOptions) {
   const dataLossGuard = createDataLossGuard(checkpointer, events, options.storeIdentity)
   const trackDataWriters = createDataWriterTracker()
   let refusedBefore: ReadonlySet<string> = new Set()
+  let acknowledgements: Acknowledgements = new Map()
 
   observed.onChange((change, view) => {
     dataLossGuard.observe(view, change.resync)
@@ -158,7 +160,9 @@ export function createAgent(options: AgentOptions) {
     const tasks = planMachine({ units: wanted, isCertain: target.isCertain }, current, policy)
     // A unit that is back before its unload has ended gets no step, but the start of another unit may pull it in.
     const returned = target.units.filter(({ name }) => isUnloading(name))
+    const local = { view, ownId, runtimes, wanted: new Set([...wanted, ...returned].map(({ name }) => name)) }
     const plan = planAgentRound({
+      ...local,
       tasks: planUpdateSteps({
         tasks: tasks.filter((task) => task.kind !== 'reload'),
         changes,
@@ -170,12 +174,8 @@ export function createAgent(options: AgentOptions) {
       isReloading: (unit) => isReloadRunning(managed.get(unit)),
       isUnloading,
       orders: target.isCertain ? pendingUnitCommands(managed, wanted, view, ownId, clock.nowMs()) : [],
-      wanted: new Set([...wanted, ...returned].map(({ name }) => name)),
-      runtimes,
       dataWriters: trackDataWriters(runtimes, view),
-      view,
       names: options.names.table,
-      ownId,
       claimOf: claims.of,
       mayWait: mayAwaitFollower,
     })
@@ -190,6 +190,10 @@ export function createAgent(options: AgentOptions) {
       step.kind === 'unload' ? { ...step, drainMs: updates.drainMsOf(step.unit, runtimes) } : step,
     )
     const retryInMs = await runSteps(steps, view, new Map(wanted.map((unit) => [unit.name, withLoadedText(unit)])))
+    const acknowledged = await acknowledge(local, options.units)
+    const hasChanged = JSON.stringify([...acknowledged]) !== JSON.stringify([...acknowledgements])
+    acknowledgements = acknowledged
+    if (hasChanged) onActed()
     const isAwaitingFollower = [...plan.held.values()].some(({ kind }) => kind === machineOfWaitReasonKind)
     return Math.min(
       retryInMs,
@@ -212,6 +216,7 @@ export function createAgent(options: AgentOptions) {
         ...summarizeUnit(managed.get(name), stored?.get(name)?.hash),
         updatedInvocation: updatedRuns[name]?.invocation,
         fetch: fetches.get(name),
+        quiesced: acknowledgements.get(name),
         stoppedWith: managed.get(name).resumedInvocation === undefined ? stops[name]?.requirement : undefined,
       })
       return new Map([...known, ...fetches.keys()].map((name) => [name, summaryOf(name)]))

@@ -6,6 +6,8 @@ export type DataJobs = {
   readonly writeOrders: (job: string, orders: BackupOrders | undefined) => Promise<void>
   /** The result of the service's last run since the boot, as parsed JSON; `undefined` if there is none. */
   readonly readResult: (job: string) => Promise<unknown>
+  /** Whether the service's present run wants to stop the units, or has stopped them. */
+  readonly isPauseWanted: (job: string) => Promise<boolean>
   /**
    * Ends any task of this job that an earlier fleetd has left running, and runs this one. The signal stops it.
    * @returns a `DataTaskResult` as parsed JSON, also if the program cannot be started

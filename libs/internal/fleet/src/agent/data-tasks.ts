@@ -51,6 +51,8 @@ const reportAgainMs = 60_000
 /** Longer than `restic init` takes. */
 const creationTurnMs = 20_000
 const secretRetryMs = 1000
+/** A run tells of its pause through a file, which is read this often while the run may need a step. */
+const pausePollMs = 500
 const idleMs = 3_600_000
 
 export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealth) {
@@ -134,7 +136,12 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     // The view of a machine that is cut off may be old. Until its key expires, no other machine takes the set over.
     if (registration.isCurrent()) state.confirmedAtMs = Math.floor(clock.nowMs())
     const all = observed.view()?.records.backup.values() ?? []
-    const orders = record && { ...ordersOf(record, runtimes, readHealth, all), confirmedAtMs: state.confirmedAtMs }
+    const isAdmitted = record?.admittedPause !== undefined && record.admittedPause === runtimes.get(job)?.invocationId
+    const orders = record && {
+      ...ordersOf(record, runtimes, readHealth, all),
+      awaitsStep: (record.pausesInStep && !isAdmitted) || undefined,
+      confirmedAtMs: state.confirmedAtMs,
+    }
     const text = orders && JSON.stringify(orders)
     if (text !== state.orders) await dataJobs?.writeOrders(job, orders)
     state.orders = text
@@ -166,6 +173,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     if (view === undefined) return tracked.size === 0 ? idleMs : 1000
     if (view.records.backup.size + tracked.size === 0) return idleMs
     const runtimes = await runtimeCache.list()
+    let isPolling = false
     for (const job of new Set([...view.records.backup.keys(), ...tracked.keys()])) {
       const record = view.records.backup.get(job)
       // An earlier fleetd may have left orders, and a result that must not outlive the service.
@@ -174,9 +182,14 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       const task = updateTask(job, state, view, runtimes)
       const isHere = view.units.get(job)?.machine === here.machine
       const run = await updateService(job, state, isHere ? record : undefined, runtimes)
-      await publish(job, state, { run, task }, signal)
+      const { activeState, invocationId } = runtimes.get(job) ?? {}
+      const mayAsk = isHere && record?.pausesInStep === true && activeState === 'activating'
+      isPolling ||= mayAsk
+      const pause = mayAsk && (await dataJobs?.isPauseWanted(job)) ? invocationId : undefined
+      await publish(job, state, { run, pause, task }, signal)
       if (!isHere && !isTransferring(record?.transfer)) tracked.delete(job)
     }
+    if (isPolling) return pausePollMs
     return [...tracked.values()].some(({ reported }) => reported !== undefined) ? reportAgainMs : idleMs
   }
 

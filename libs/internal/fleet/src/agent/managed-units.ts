@@ -55,6 +55,8 @@ export type UnitSummary = {
   /** The reload that is under way or has failed. */
   readonly reload?: UnitReload | undefined
   readonly fetch?: AgentUnitReport['fetch']
+  /** The IDs of the requests that the agent acknowledges for this job. */
+  readonly quiesced?: readonly number[] | undefined
   /** The required unit whose stop has stopped this one. */
   readonly stoppedWith?: string | undefined
   /** It counts as launched only because another machine has reported its end. */

@@ -29,7 +29,9 @@ export function transferPauseOf(view: ClusterView, unit: string, machine: string
   return { kind: 'paused', text, about: set.unit, hint: 'see how far that is: fleetctl data list' }
 }
 
-/** The units that the agent must stop now for a transfer. While a job of a set runs, only its timers and paths are stopped. */
+const isTimerOrPath = (unit: string): boolean => /\.(?:timer|path)$/.test(unit)
+
+/** The units that the agent must stop now for a transfer. Timers and paths go first, and the others when no job of the set runs. */
 export function unitsToPause(view: ClusterView, runtimes: Runtimes, machine: string): readonly string[] {
   const isJobRunning = (unit: string): boolean => {
     const [runtime, report] = [runtimes.get(unit), view.states.get(unit)?.get(machine)?.report]
@@ -45,8 +47,9 @@ export function unitsToPause(view: ClusterView, runtimes: Runtimes, machine: str
   }
   return [...view.records.backup.values()].flatMap((record) => {
     const units = pausedUnitsOf(view, record, machine)
-    const mustWait = record.transfer?.isForced !== true && units.some(isJobRunning)
-    return units.filter((unit) => needsStop(unit) && (!mustWait || /\.(?:timer|path)$/.test(unit)))
+    const mayStartJob = (unit: string): boolean => isTimerOrPath(unit) && needsStop(unit)
+    const mustWait = record.transfer?.isForced !== true && (units.some(isJobRunning) || units.some(mayStartJob))
+    return units.filter((unit) => needsStop(unit) && (!mustWait || isTimerOrPath(unit)))
   })
 }
 

@@ -95,6 +95,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       invocation: runtime?.invocationId,
       job: job && { kind: job.kind, result: job.result },
       order,
+      quiesced: summary?.quiesced,
       isStoppedByTarget: (job?.kind === 'stop' && order !== undefined && launchedHash === undefined) || undefined,
       isOutdated: isOutdated(runtime, summary) || undefined,
       // A pull that `Restart=` repeats must not suspend `ReadyTimeoutSec=` again and again.

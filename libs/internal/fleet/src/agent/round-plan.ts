@@ -16,7 +16,8 @@ import { readyInstancesOf, silentInstancesOf, startAfterOf } from '../registry/r
 import type { AtMostOneClaims } from './claims.ts'
 import { type DataWriters, findDataInUse } from './data-writers.ts'
 import { transferPauseOf, unitsToPause } from './pauses.ts'
-import { installWantedBy, isTriggerUnit, pulledInUnits, requiredUnits } from './unit-dependencies.ts'
+import { startHoldOf, suspendedTriggers } from './quiesce.ts'
+import { installWantedBy, isTriggerUnit, pulledInUnits } from './unit-dependencies.ts'
 
 /** The planner's `reload` is a daemon-reload; `reload-unit` runs a unit's `ExecReload=`. */
 type UnitTask =
@@ -93,11 +94,15 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
       }
     }
   }
+  for (const { unit } of steps.filter(isStartOrRestart)) {
+    const reason = startHoldOf(input, unit, input.fetching.has(unit))
+    if (reason !== undefined) held.set(unit, reason)
+  }
   for (const [unit, reason] of startsWithoutClaim(steps, input)) held.set(unit, reason)
   for (const [unit, reason] of startsWithUnreadyUnits(steps, input)) held.set(unit, reason)
   for (const [unit, reason] of startsWithPausedUnits(steps, input)) held.set(unit, reason)
   for (const [unit, reason] of startsOnDataInUse(steps, held, input)) held.set(unit, reason)
-  for (const [unit, reason] of [...triggersOnDataInUse(input), ...pausedTriggers(input)]) {
+  for (const [unit, reason] of [...triggersOnDataInUse(input), ...suspendedTriggers(input)]) {
     if (input.isUnloading(unit)) continue
     const own = steps.filter((step) => step.unit === unit)
     if (isUp(runtimes, unit) || own.some(isStartOrRestart)) held.set(unit, reason)
@@ -235,18 +240,6 @@ function* startsWithPausedUnits(
     const here = [...started(unit)].filter((name) => wanted.has(name))
     const reason = here.map((name) => transferPauseOf(view, name, ownId)).find((each) => each !== undefined)
     if (reason !== undefined) yield [unit, reason]
-  }
-}
-
-/** The timers and paths that must start no further run. A job that runs again at once would hold up a drain for ever. */
-function* pausedTriggers({ wanted, view, ownId }: AgentRoundInput): Iterable<readonly [string, UnitFailureReason]> {
-  for (const name of wanted) {
-    const trigger = name.endsWith('.timer') || name.endsWith('.path') ? view.units.get(name) : undefined
-    const job = view.units.get((trigger && triggeredUnitName(name, trigger.options)) ?? '')
-    if (job === undefined || !view.records.jobRuns.get(job.name)?.pausedOn.includes(ownId)) continue
-    // systemd would stop a job that requires its timer.
-    if (trigger?.targetState !== 'launched' || requiredUnits(job.name, job.options).includes(name)) continue
-    yield [name, { kind: 'job-runs', text: `is paused while a change waits for ${job.name} to end`, about: job.name }]
   }
 }
 

@@ -5,6 +5,7 @@ import { isBackupUnit } from '@cluster/rollout'
 import type { Unit } from '@cluster/scheduler'
 import { dataOverlaps } from '@cluster/scheduler/internal'
 import { type DataPlace, dataKey } from '@cluster/unit-file/internal'
+import type { ClusterView } from './cluster-view.ts'
 import type { DecodedValuesByKind } from './keys.ts'
 
 type View = { readonly records: Pick<DecodedValuesByKind, 'backup'> }
@@ -21,6 +22,16 @@ export function backupRecordOf({ records }: View, unit: string): NamedBackupReco
     return new Map(all.flatMap((named) => named.record.set.units.map((name) => [name, named])))
   })
   return index.get(unit)
+}
+
+/**
+ * The invocation of a backup's service that asks for a pause. Only the machine of the service can ask, and only while
+ * that invocation runs: a report can outlive the fleetd that has written it.
+ */
+export function askedPauseOf({ units, states, records }: ClusterView, job: string): string | undefined {
+  const machine = units.get(job)?.machine ?? ''
+  const [asked, state] = [records.dataReport.get(`${job}/${machine}`)?.pause, states.get(job)?.get(machine)]
+  return state?.activeState === 'activating' && state.report?.invocation === asked ? asked : undefined
 }
 
 /** Whether a unit is the service of a backup, or the template of such services. */

@@ -1,6 +1,7 @@
 /** The value of `job/N/runs`: what the leader remembers about the runs of a oneshot. Not in fleet. */
 import type { JobResult } from '@cluster/fleet-api'
 import { interruptionCause } from '@cluster/fleet-api'
+import { type QuiesceRequest, quiesceRequestSchema } from '@cluster/rollout'
 import * as v from 'valibot'
 import { jsonCodec } from './application-codecs.ts'
 
@@ -23,8 +24,8 @@ export type JobRuns = {
   readonly active: readonly ActiveRun[]
   /** The last run on any machine. For a global unit, the last run on each machine, unless it has succeeded. */
   readonly last: readonly EndedRun[]
-  /** The machines that keep the unit's timers and paths stopped, because a step or a reboot waits for the end of its run. */
-  readonly pausedOn: readonly string[]
+  /** A copy of the requests that groups and reboots have stored for the unit. Agents read them here. */
+  readonly requests: readonly QuiesceRequest[]
 }
 
 const optionalText = v.optional(v.string())
@@ -44,6 +45,6 @@ export const jobRunsCodec = jsonCodec<JobRuns>(
         atMs: v.number(),
       }),
     ),
-    pausedOn: v.array(v.string()),
+    requests: v.array(quiesceRequestSchema),
   }),
 )

@@ -362,6 +362,7 @@ export const registryKeys = {
       only: `for a backup that exists, ${expiring}`,
       valueBytesMax: agentValueLimits.recordBytesMax,
     },
+    wakes: ['rollout'],
     isRecord: true,
   },
   /** IDs of the machines that have lately refused the unit. It has a TTL. */

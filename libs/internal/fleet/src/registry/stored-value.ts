@@ -145,6 +145,7 @@ function sanitizeUnitReport(report: AgentUnitReport): AgentUnitReport {
     // `JSON.parse` reads 1e999 as Infinity, which the API would send as `null`, and no client could decode.
     startedAtMs: Number.isFinite(startedAtMs) ? startedAtMs : undefined,
     timer: report.timer,
+    quiesced: report.quiesced?.filter(Number.isSafeInteger).slice(0, 250),
     invocation: lineOf(report.invocation),
     job: job && { kind: job.kind, result: sanitizeLine(job.result) },
     order: order !== undefined && isUnitCommandId(order) ? order : undefined,

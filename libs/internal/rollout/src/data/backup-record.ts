@@ -74,6 +74,10 @@ export const backupRecordSchema = v.object({
   hasRepository: flag,
   /** The last run of the backup's service. Its `snapshots` and `skipped` are those of the last good one. */
   lastRun: v.optional(backupResultSchema),
+  /** The pause of a backup needs a step: the set shares a budget with others, or a job outside the set depends on it. */
+  pausesInStep: flag,
+  /** The invocation of the backup's service whose pause has its step. */
+  admittedPause: v.optional(v.string()),
   copies: v.array(dataCopySchema),
   transfer: v.optional(transferSchema),
 })
@@ -83,6 +87,8 @@ export type BackupRecord = Stored<typeof backupRecordSchema>
 
 export const dataReportSchema = v.object({
   run: v.optional(backupResultSchema),
+  /** The invocation of the backup's service that wants to stop the units, or has stopped them. */
+  pause: v.optional(v.pipe(v.string(), v.maxLength(64))),
   task: v.optional(v.object({ id: v.string(), phase: v.picklist(transferPhases), result: taskResultSchema })),
 })
 

@@ -87,6 +87,8 @@ export type BackupOrders = {
   readonly createAfterMs?: number | undefined
   /** The writers that run, and do not pass their health check. They may be replaying a log. */
   readonly starting: readonly string[]
+  /** The run must not stop the units yet: it asks for a step, and waits until this field is gone. */
+  readonly awaitsStep?: true | undefined
   /** When the agent last knew that this machine is the set's home, in milliseconds since the Unix epoch. */
   readonly confirmedAtMs?: number | undefined
 }

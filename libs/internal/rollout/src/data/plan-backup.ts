@@ -36,6 +36,8 @@ export type BackupObservation = {
   readonly isLost: (machine: string) => boolean
   /** Whether the unit may be stopped: the transfer's step is stored, or the unit does not serve and no job runs. */
   readonly isAdmitted: (transfer: Transfer) => boolean
+  /** What the record is to say about the pauses of backups. */
+  readonly pause?: Pick<BackupRecord, 'pausesInStep' | 'admittedPause'> | undefined
   /** Why the units could not have their home on this machine; `undefined` if they could. */
   readonly objection: (machine: string) => string | undefined
   /** Whether this machine is the home of the units, and no other machine has one of them. */
@@ -53,10 +55,10 @@ const copiesMax = 20
 /** The record that should be stored; `undefined` to delete it. It is `record` itself if nothing changes. */
 export function planBackupRecord(record: BackupRecord | undefined, seen: BackupObservation): BackupRecord | undefined {
   const { set, hasUnits, nowMs } = seen
-  if (record === undefined) return set && withRepository({ set, sinceMs: nowMs, copies: [] }, seen)
+  if (record === undefined) return set && withRepository({ set, sinceMs: nowMs, copies: [], ...seen.pause }, seen)
   const { transfer } = record
   if (!hasUnits && !outlivesUnits(transfer, seen)) return undefined
-  const next = withRepository(withLastRun(record, seen), seen)
+  const next = withRepository(withLastRun(withPause(record, seen), seen), seen)
   if (isTransferring(transfer)) return advance(next, transfer, seen)
   if (set === undefined) return record.transfer?.keepsStopped ? next : undefined
   return factKey(set) === factKey(record.set) ? next : { ...next, set }
@@ -73,6 +75,12 @@ function outlivesUnits(transfer: Transfer | undefined, { applicationState: state
 /** Each record keeps the fact, because the one with the good backup goes when its unit is renamed or removed. */
 const withRepository = (record: BackupRecord, { hasRepository }: BackupObservation): BackupRecord =>
   hasRepository && !knowsRepository(record) ? { ...record, hasRepository } : record
+
+function withPause(record: BackupRecord, { pause }: BackupObservation): BackupRecord {
+  const { pausesInStep, admittedPause } = { ...pause }
+  const isStored = record.pausesInStep === pausesInStep && record.admittedPause === admittedPause
+  return isStored ? record : { ...record, pausesInStep, admittedPause }
+}
 
 function withLastRun(record: BackupRecord, { machine, report }: BackupObservation): BackupRecord {
   // A former home reports nothing that counts: its data is no longer that of the unit.

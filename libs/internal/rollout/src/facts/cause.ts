@@ -46,7 +46,7 @@ export const stepCauseSchema = factUnion(
 /**
  * Why an instance is unavailable on purpose. `drift`: its text was changed outside its application. `label`: its machine
  * has lost one. `displaced`: the `Replaces=` of another unit names it. `move`, `restore`, `restart` and `replace` are an operator's
- * requests. `spare` and `scale-up` explain a first start, which needs no step. `backup` is the pause of one, and has no step either.
+ * requests. `spare` and `scale-up` explain a first start, which needs no step. `backup` is the pause of one.
  */
 export type StepCause = v.InferOutput<typeof stepCauseSchema>
 

@@ -65,12 +65,12 @@ const stepWaits = [
   fact(['spare-yields', 'companion'], { unit: name }),
   fact(['earlier-group'], { group: name }),
   fact(['step-limit'], { count }),
-  fact(['job'], { unit: name, machine: name }),
+  fact(['job', 'acknowledgement'], { unit: name, machine: name }),
 ] as const
 
 export const stepWaitSchema = factUnion(...stepWaits, fact(['machines-missing'], {}))
 
-/** Why the next step of a group has not begun. `budget`: `limit` has no room for `needed` more unavailable instances. `job`: the step would end the run of this oneshot. */
+/** Why the next step of a group has not begun. `budget`: `limit` has no room for `needed` more unavailable instances. `job`: the step would end the run of this oneshot. `acknowledgement`: its agent has yet to confirm that no run can begin. */
 export type StepWait = v.InferOutput<typeof stepWaitSchema>
 
 export const waitSchema = factUnion(
@@ -110,6 +110,8 @@ export function describeWait(wait: Wait, nameOf: MachineNamer = String): string 
       return `${wait.count} steps are under way`
     case 'job':
       return `the job ${wait.unit} is running on ${nameOf(wait.machine)}`
+    case 'acknowledgement':
+      return `${nameOf(wait.machine)} has yet to confirm that the job ${wait.unit} is idle`
     case 'move':
       return `${wait.unit} has yet to move${wait.waitsFor ? `: ${describeWait(wait.waitsFor, nameOf)}` : ''}`
     case 'slots-taken': {

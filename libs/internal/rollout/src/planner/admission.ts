@@ -2,7 +2,8 @@
 import { getOrCreate, groupBy } from '@cluster/prelude'
 import { fitsBudget } from '../budget.ts'
 import type { StepWait } from '../facts/wait.ts'
-import { groupOf, type Step } from '../steps.ts'
+import { groupOf, type QuiesceRequest, type Step } from '../steps.ts'
+import { askToQuiesce, jobsStoppedWith } from './handshake.ts'
 import {
   compareByAvailability,
   hasPassed,
@@ -14,7 +15,6 @@ import {
 import { blockerIn, instancesOn, keysOf, openLedger, takeAway } from './ledger.ts'
 import { findOverlaps } from './overlap.ts'
 import { earliestAfter, type Round } from './round.ts'
-import { findRunningJob, findStartingJob } from './running-jobs.ts'
 import { stepKinds } from './step-kinds.ts'
 
 /** A step that an instance should take. `isForced`: instances that are unavailable already do not count, and running jobs are ended. */
@@ -45,39 +45,46 @@ export type AdmissionInput = {
 export const stepsMax = 250
 
 /**
- * The candidates that may begin now, instances that are down first, and why the first of the others has to wait.
- * `wakeAtMs`: when time alone may admit another.
+ * The candidates that may begin now, instances that are down first, and why the others have to wait.
+ * `requests`: those of the candidates that the budgets allow, admitted or not. `wakeAtMs`: when time alone may admit another.
  */
 export function admitSteps(round: Round, input: AdmissionInput, candidates: readonly Candidate[]) {
   const admitted: Candidate[] = []
-  if (candidates.length === 0) return { admitted, waitsFor: undefined, wakeAtMs: Number.POSITIVE_INFINITY }
+  const requests: QuiesceRequest[] = []
+  if (candidates.length === 0) return { admitted, requests, waits: [], wakeAtMs: Number.POSITIVE_INFINITY }
   const others = [...stepsOfOtherGroups(round, input.group)]
   const moves = new Map(
     others.filter(({ kind }) => kind === 'move').flatMap((step) => keysOf(step).map((key) => [key, step])),
   )
   const budgets = openBudgets(round, input, [...input.steps, ...others])
 
+  const stored = round.cluster.steps(input.group)?.quiesce
+  let count = input.steps.length
+
   /** Admits the candidate, or gives the first reason why it has to wait. */
   const tryToAdmit = (candidate: Candidate): StepWait | undefined => {
     const { instance, step } = candidate
-    if (input.steps.length + admitted.length >= stepsMax) return { kind: 'step-limit', count: stepsMax }
+    if (count >= stepsMax) return { kind: 'step-limit', count: stepsMax }
     if (waitsForMove(candidate, moves.get(instance.key))) return { kind: 'companion', unit: instance.unit.name }
     const ownWait = isDown(instance) ? undefined : (input.holdWait ?? budgets.objection([instance], candidate))
     if (ownWait !== undefined) return ownWait
     const interrupts = interruptedUnits(round, instance, step)
     const hit = [instance, ...budgets.instancesOn(instance.machine, interrupts)]
-    // Jobs come last, because the timers of an awaited job are paused.
-    const wait = budgets.objection(hit, candidate) ?? findJobInTheWay(round, candidate, interrupts)
-    if (wait !== undefined) return wait
+    const objection = budgets.objection(hit, candidate)
+    if (objection !== undefined) return objection
+    // The handshake comes last, because it pauses timers.
+    const { requests: asked, wait } = askToQuiesce(round, jobsInTheWay(round, candidate, interrupts), stored)
+    requests.push(...asked)
+    count += 1
     const begun = interrupts.length === 0 ? step : { ...step, interrupts }
-    budgets.spend(hit, begun)
-    admitted.push({ ...candidate, step: begun })
-    return undefined
+    // An acknowledgement takes a moment, so its candidate keeps its turn. A run may take hours, so the next one goes first.
+    if (wait?.kind !== 'job') budgets.spend(hit, begun)
+    if (wait === undefined) admitted.push({ ...candidate, step: begun })
+    return wait
   }
 
   const waits = candidates.toSorted((one, other) => compareByTurn(one.instance, other.instance)).map(tryToAdmit)
-  const waitsFor = waits.find((wait) => wait?.kind === 'job') ?? waits.find((wait) => wait !== undefined)
-  return { admitted, waitsFor, wakeAtMs: budgets.wakeAtMs() }
+  return { admitted, requests, waits, wakeAtMs: budgets.wakeAtMs() }
 }
 
 /** The budgets of all groups during one admission. @param steps the steps of all groups that go on */
@@ -139,15 +146,18 @@ function openBudgets(round: Round, input: AdmissionInput, steps: readonly Step[]
   }
 }
 
-/** The job that a step would cut off. `restart` names what it ends, so it does not wait. */
-function findJobInTheWay(round: Round, candidate: Candidate, interrupts: readonly string[]): StepWait | undefined {
-  const { instance, step, isForced, movesCompanions } = candidate
-  const moved = movesCompanions ? round.cluster.companionsOf(step.unit) : []
-  const mayEndJobs = isForced || step.cause.kind === 'restart'
-  if (mayEndJobs || instance.machine === undefined) return undefined
-  const job = findRunningJob(round, [step.unit, ...interrupts, ...moved], instance.machine, step.kind === 'move')
-  if (job !== undefined) return job
-  return step.kind === 'update' ? findStartingJob(instance) : undefined
+/** Whether a step waits for jobs. `restart` names what it ends, and an instance without a machine stops nothing. */
+export const needsHandshake = ({ instance, step, isForced }: Candidate): boolean =>
+  !isForced && step.cause.kind !== 'restart' && instance.machine !== undefined
+
+/** The jobs that a step would cut off. */
+function jobsInTheWay({ cluster }: Round, candidate: Candidate, interrupts: readonly string[]) {
+  const { instance, step, movesCompanions } = candidate
+  if (!needsHandshake(candidate)) return []
+  const moved = movesCompanions ? cluster.companionsOf(step.unit) : []
+  const jobs = jobsStoppedWith(cluster, [step.unit, ...interrupts, ...moved], instance.machine)
+  // A backup is itself a job of its set, and queues the starts of the others behind its pause.
+  return step.cause.kind === 'backup' ? jobs.filter(({ unit }) => ![step.unit, ...interrupts].includes(unit)) : jobs
 }
 
 /**

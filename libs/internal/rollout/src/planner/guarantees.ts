@@ -7,11 +7,11 @@ import { assert } from '@cluster/prelude'
 import type { Application } from '../application.ts'
 import { unavailableLimit } from '../budget.ts'
 import { groupOf, type Step } from '../steps.ts'
-import { type AdmissionInput, type Candidate, stepsMax } from './admission.ts'
+import { type AdmissionInput, type Candidate, needsHandshake, stepsMax } from './admission.ts'
 import { applicationStates } from './application-context.ts'
+import { deferForJobs, jobsAmong } from './handshake.ts'
 import { isStopped } from './instances.ts'
 import type { Round, Write } from './round.ts'
-import { deferForJobs } from './running-jobs.ts'
 import { needsStep, requirementsOf } from './unit-text.ts'
 
 /**
@@ -28,6 +28,22 @@ export function assertBudgetKept({ group, instances, spares, steps }: AdmissionI
   const unavailable = counted.length - ready.length + taken.length
   const limits = taken.map(({ settings }) => unavailableLimit(settings.maxUnavailable, counted.length, spares.length))
   assert(taken.length === 0 || unavailable <= Math.max(...limits), `the steps of ${group} keep its budget`)
+}
+
+/** The agents have acknowledged a stored request for each job that a step interrupts, unless the step may end jobs. */
+export function assertAcknowledged({ cluster }: Round, group: string, admitted: readonly Candidate[]): void {
+  const { quiesce = [] } = { ...cluster.steps(group) }
+  const asking = admitted.filter(needsHandshake).filter(({ step }) => step.cause.kind !== 'backup')
+  for (const { unit: name, machine = '', interrupts = [] } of asking.map(({ step }) => step)) {
+    if (cluster.machine(machine).status === 'lost') continue
+    for (const { unit } of jobsAmong(cluster, [name, ...interrupts], machine)) {
+      const requests = quiesce.filter((request) => request.unit === unit)
+      assert(
+        requests.some((request) => cluster.isAcknowledged(request, machine)),
+        `${unit} is quiesced before the step of ${name}`,
+      )
+    }
+  }
 }
 
 /** A step is stored before its action: an order to restart, or a text that restarts a scheduled unit. */
@@ -73,5 +89,6 @@ export function assertApplicationGuarantees(
   // `destroy` names what it ends.
   const stops = [...removals, ...writes.filter(({ kind }) => kind === 'target-state')]
   const { wait } = deferForJobs(round, stops, isForced || state === 'destroying')
-  assert(wait === undefined, `${name} does not stop the running job ${wait?.unit}`)
+  const running = wait?.kind === 'job' ? wait.unit : undefined
+  assert(running === undefined, `${name} does not stop the running job ${running}`)
 }

@@ -4,7 +4,7 @@ import type { UnitOption } from '@cluster/unit-file/internal'
 import type { Application } from '../application.ts'
 import type { Transfer } from '../data/backup-record.ts'
 import type { StepCause } from '../facts/cause.ts'
-import type { GroupSteps, StepRequest } from '../steps.ts'
+import type { GroupSteps, QuiesceRequest, StepRequest } from '../steps.ts'
 
 /** A unit file in its stored form. */
 export type UnitText = { readonly hash: string; readonly text: string; readonly options: readonly UnitOption[] }
@@ -42,8 +42,8 @@ export type Run = {
   readonly isStopping?: boolean | undefined
   /** It executes its start commands, and is in no restart loop. For a oneshot, that is its run. */
   readonly isExecuting?: boolean | undefined
-  /** A start or a restart is on its way, and has yet to execute a command. */
-  readonly isStartQueued?: boolean | undefined
+  /** It is a trigger that its agent keeps stopped for a handshake. */
+  readonly isSuspended?: boolean | undefined
   /** Its status is `restarting`, although it may be `ready` between two crashes. */
   readonly isRestarting?: boolean | undefined
   /** The start of the next run waits for other units, also while the old run goes on. */
@@ -103,11 +103,14 @@ export type Observation = {
   /** What the machine reports about the unit; `undefined` if it reports nothing. */
   readonly run: (unit: string, machine: string) => Run | undefined
   /**
-   * When the current run of a oneshot has begun, in milliseconds since the Unix epoch; `undefined` if stopping the unit
-   * would cut no run off. A run counts from the moment its timer is due until its result is stored.
-   * @param isMove a timer that is due within a minute counts too, until its pause is stored
+   * When the current run of a oneshot has begun, in milliseconds since the Unix epoch; `undefined` if it has none. A run
+   * counts until its result is stored.
    */
-  readonly jobRunSinceMs: (unit: string, machine: string, isMove?: boolean) => number | undefined
+  readonly jobRunSinceMs: (unit: string, machine: string) => number | undefined
+  /** Whether the agent of this machine acknowledges the request. */
+  readonly isAcknowledged: (request: QuiesceRequest, machine: string) => boolean
+  /** The jobs of the unit's application that depend on the unit or on its template, on any machine. */
+  readonly jobsNeeding: (unit: string) => Iterable<string>
   /** Whether a registered machine reports a state of the unit. */
   readonly isLoaded: (unit: string) => boolean
   /** The stored steps of a group. */
@@ -118,6 +121,8 @@ export type Observation = {
   readonly request: (unit: string) => StepRequest | undefined
   /** The move with data or the restore that is under way for the unit, if this is the unit with `Backup=`. */
   readonly transfer: (unit: string) => Transfer | undefined
+  /** The invocation of the backup that asks to stop the unit, or has stopped it, if this is the unit with `Backup=`. */
+  readonly backupPause: (unit: string) => string | undefined
   /** The ID of the newest stored order for the unit on this machine. */
   readonly order: (unit: string, machine: string) => string | undefined
   /** An ID that is higher than that of every earlier order of the unit. */

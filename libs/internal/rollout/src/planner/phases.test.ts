@@ -75,6 +75,7 @@ const cases: readonly Case[] = [
   ['stopped', 'a condition excludes a job', { line: job, run: { status: 'skipped' } }, 'stopped', 'never', false],
   ['lost', 'its machine is lost', { machine: { status: 'lost' } }, 'lost', 'if changed', false],
   ['unknown', 'its machine is missing', { machine: { status: 'missing' } }, 'unknown', 'always', false],
+  ['suspended', 'its agent keeps it stopped for a handshake', { run: { isSuspended: true, isHeld: true } }, 'stopped', 'never', false],
   ['unknown', 'it has no state', { run: 'none' }, 'unknown', 'always', false],
   ['unplaceable', 'it has got no machine in time', { unit: unplaced, seconds: 20 }, 'unplaced', 'if changed', true],
   ['unplaced', 'it has no machine yet', { unit: unplaced }, 'unplaced', 'always', true],

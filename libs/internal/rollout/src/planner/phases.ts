@@ -11,6 +11,7 @@ import type { ObservedMachine, Run, StoredUnit } from './observation.ts'
 export type Phase =
   | 'triggered'
   | 'stopped'
+  | 'suspended'
   | 'lost'
   | 'unknown'
   | 'unplaceable'
@@ -75,6 +76,8 @@ const phaseRules: readonly PhaseRule[] = [
   { phase: 'lost', when: ({ machineStatus }) => machineStatus === 'lost' },
   // The machine has yet to register again, as after an outage of the store.
   { phase: 'unknown', when: ({ machineStatus }) => machineStatus === 'missing' },
+  // The agent keeps a timer or another trigger stopped for a handshake. The change that has asked must not wait for it.
+  { phase: 'suspended', when: ({ run }) => run?.isSuspended },
   // The machine has yet to report the unit.
   { phase: 'unknown', when: ({ run, unit }) => run === undefined && hasMachine(unit) },
   // The engine has found no machine within `ReadyTimeoutSec=`.
@@ -129,6 +132,7 @@ export type Availability = 'ready' | 'unready' | 'unplaced' | 'unknown' | 'lost'
 export const budgetByPhase: Readonly<Record<Phase, Availability | 'by-health'>> = {
   triggered: 'stopped',
   stopped: 'stopped',
+  suspended: 'stopped',
   lost: 'lost',
   unknown: 'unknown',
   unplaceable: 'unplaced',
@@ -163,6 +167,7 @@ export type WaitRule = 'always' | 'never' | 'in-step' | 'unless-forced' | 'unles
 export const waitByPhase: Readonly<Record<Phase, Readonly<Record<'changed' | 'any', WaitRule>>>> = {
   triggered: { changed: 'never', any: 'in-step' },
   stopped: { changed: 'never', any: 'never' },
+  suspended: { changed: 'never', any: 'never' },
   lost: { changed: 'unless-forced-and-tried', any: 'never' },
   unknown: { changed: 'always', any: 'always' },
   unplaceable: { changed: 'unless-forced', any: 'never' },
@@ -190,6 +195,7 @@ export const waitByPhase: Readonly<Record<Phase, Readonly<Record<'changed' | 'an
 export const failureByPhase: Readonly<Record<Phase, 'on-refusal' | 'on-fault' | 'on-timeout'>> = {
   triggered: 'on-refusal',
   stopped: 'on-refusal',
+  suspended: 'on-refusal',
   lost: 'on-refusal',
   unknown: 'on-refusal',
   unplaceable: 'on-timeout',
@@ -216,6 +222,7 @@ export const blockerByPhase: Readonly<
 > = {
   triggered: { state: 'running', isOpenEnded: true },
   stopped: { state: 'stopped', isOpenEnded: false },
+  suspended: { state: 'stopped', isOpenEnded: false },
   lost: { state: 'lost', isOpenEnded: false },
   unknown: { state: 'unknown', isOpenEnded: false },
   unplaceable: { state: 'unplaced', isOpenEnded: false },

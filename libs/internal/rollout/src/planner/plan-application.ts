@@ -12,11 +12,11 @@ import { beginUpdate, failUpdate, finishUpdate } from './application-record.ts'
 import { addCrashes } from './crashes.ts'
 import { type GroupProgress, instanceNamesOf, observeGroup } from './group-progress.ts'
 import { assertApplicationGuarantees } from './guarantees.ts'
+import { deferForJobs, type Handshake } from './handshake.ts'
 import { planGroup } from './plan-group.ts'
 import { planProbation, planResumption } from './probation.ts'
 import { planRemoval } from './removal.ts'
 import { type Decision, merge, only, type Round, type Write } from './round.ts'
-import { deferForJobs, type JobWait } from './running-jobs.ts'
 import { heldCompanions } from './spares.ts'
 import { settingsOf } from './unit-text.ts'
 import { companionSpec, prepareGroup, updateGroup } from './update-group.ts'
@@ -56,7 +56,7 @@ function planStages(round: Round, name: string, application: Application, revisi
   const preparation = prepare(round, context, order)
   if (preparation.writes.length > 0) return only(preparation.writes)
 
-  const steps = step(round, context, order, preparation.jobWaits)
+  const steps = step(round, context, order, preparation.handshakes)
   const decision = merge(round, [steps, verdict])
   if (decision.writes.length > 0) return decision
 
@@ -129,18 +129,18 @@ function judge(round: Round, context: ApplicationContext, groups: readonly Group
 
 /**
  * Stage 4: makes the writes that need no step. They change which instances count, so budgets are spent only after them.
- * `jobWaits`: by group, the job that holds back such a write.
+ * `handshakes`: by group, what such a write waits for.
  */
 function prepare(round: Round, context: ApplicationContext, { groups, unloads }: UpdateOrder) {
-  const jobWaits = new Map<string, JobWait | undefined>()
+  const handshakes = new Map<string, Handshake>()
   const [unload] = deferForJobs(round, unloads, context.application.isForced).writes
-  if (unload !== undefined) return { writes: [unload], jobWaits }
+  if (unload !== undefined) return { writes: [unload], handshakes }
   const writes = groups.flatMap((group) => {
-    const { writes, wait } = prepareGroup(round, context, group)
-    jobWaits.set(group.name, wait)
+    const { writes, ...handshake } = prepareGroup(round, context, group)
+    handshakes.set(group.name, handshake)
     return writes
   })
-  return { writes, jobWaits }
+  return { writes, handshakes }
 }
 
 /** Stage 5: plans the steps and spares of each group, and removes the groups that leave. `started`: see `updateGroup`. */
@@ -148,7 +148,7 @@ function step(
   round: Round,
   context: ApplicationContext,
   order: UpdateOrder,
-  jobWaits: ReadonlyMap<string, JobWait | undefined>,
+  handshakes: ReadonlyMap<string, Handshake>,
 ): Decision & { readonly started: ReadonlySet<string> } {
   const { groups, leaving, unloads, isRemovalDue, crashWait } = order
   const named = (group: string) => groups.filter(({ name }) => name === group)
@@ -156,7 +156,7 @@ function step(
     updateGroup(round, context, group, {
       isRemovalDue,
       crashWait,
-      jobWait: jobWaits.get(group.name),
+      handshake: handshakes.get(group.name),
       surplusOf: (other) => named(other)[0]?.surplus.map(({ unit }) => unit.name),
       companionSpecOf: (other) => named(other).flatMap(companionSpec),
     }),
@@ -170,7 +170,7 @@ function step(
   }))
   const decision = merge(round, [
     ...updates.map(({ writes, wakeAtMs }) => ({ writes: writes.filter(isDue), wakeAtMs })),
-    ...removals.map(({ group, wait }) => planGroup(round, group, wait)),
+    ...removals.map(({ group, ...handshake }) => planGroup(round, group, handshake)),
     { writes: removals.flatMap(({ writes }) => writes), wakeAtMs: order.wakeAtMs },
   ])
   return { ...decision, started: new Set(updates.flatMap(({ started }) => started)) }

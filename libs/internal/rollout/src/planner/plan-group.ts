@@ -5,9 +5,10 @@
 
 import { factKey } from '../facts/fact.ts'
 import type { StepWait } from '../facts/wait.ts'
-import { type GroupSteps, groupOf, type Step } from '../steps.ts'
+import { type GroupSteps, groupOf, type QuiesceRequest, type Step } from '../steps.ts'
 import { type AdmissionInput, admitSteps, type Candidate } from './admission.ts'
-import { assertBudgetKept, assertStepsComeFirst } from './guarantees.ts'
+import { assertAcknowledged, assertBudgetKept, assertStepsComeFirst } from './guarantees.ts'
+import { deferForJobs, distinctRequests, type Handshake, jobsNeeding, keyOfJob } from './handshake.ts'
 import {
   hasPassed,
   type Instance,
@@ -20,10 +21,9 @@ import {
 import type { UnitText } from './observation.ts'
 import { blockerByPhase } from './phases.ts'
 import { planRecovery } from './recovery.ts'
-import { leaveCandidates, planMoveRequests, transferCandidates } from './requested-steps.ts'
+import { leaveCandidates, pauseCandidates, planMoveRequests, transferCandidates } from './requested-steps.ts'
 import { isStepHalted, planRollingRequests, requestedText } from './rolling-requests.ts'
 import { type Decision, earliestAfter, only, type Round, type Write } from './round.ts'
-import { deferForJobs, findRunningJob, type JobWait } from './running-jobs.ts'
 import { counterpart, type SpareNeed, type SparesPlan } from './spares.ts'
 import { type StepInProgress, stepKinds } from './step-kinds.ts'
 
@@ -46,17 +46,17 @@ export type GroupDemands = {
   /** Set while only instances that are down may take a step. */
   readonly holdWait?: StepWait | undefined
   readonly waitsFor?: StepWait | undefined
-  /** The job for which a write without a step waits. */
-  readonly jobWait?: JobWait | undefined
+  /** The handshake of the writes that need no step. */
+  readonly handshake?: Handshake | undefined
   /** The application's update is forced, so the removal of an instance above the count may end a job. */
   readonly isForced?: boolean | undefined
 }
 
 /**
  * Plans a group that no application updates: its requests, drains and recoveries.
- * @param jobWait the job for which the group's removal waits
+ * @param handshake that of the group's removal
  */
-export function planGroup(round: Round, group: string, jobWait?: JobWait): Decision {
+export function planGroup(round: Round, group: string, handshake?: Handshake): Decision {
   const instances = observeInstances(round, group)
   const { writes, wakeAtMs } = planSteps(round, group, {
     instances,
@@ -66,7 +66,7 @@ export function planGroup(round: Round, group: string, jobWait?: JobWait): Decis
     candidates: [],
     isJudged: () => false,
     planSpares: () => ({ spares: [], writes: [] }),
-    jobWait,
+    handshake,
   })
   assertStepsComeFirst(round, writes)
   const needsTimers = instances.some(
@@ -83,7 +83,7 @@ type InstanceInStep = StepInProgress & { readonly instance: Instance }
 
 /** Plans the steps of a group. */
 export function planSteps(round: Round, group: string, demands: GroupDemands): Decision & Pick<SparesPlan, 'spares'> {
-  const { instances, surplus } = demands
+  const { instances, surplus, handshake = { requests: [] } } = demands
   const all = [...instances, ...surplus]
   const before = round.cluster.steps(group)
   const inProgress = (instance: Instance, step: Step): InstanceInStep => {
@@ -102,6 +102,8 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   const rolling = planRollingRequests(round, group, demands, going)
   const requests = planMoveRequests(round, group, all, [...going.values()])
   const asked = onePerInstance(going, [
+    // The other steps wait for the end of a running backup, so its pause comes first.
+    ...pauseCandidates(round, all),
     ...transferCandidates(round, all),
     ...demands.candidates,
     ...requests.candidates,
@@ -112,7 +114,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   // 3. Provide spares for these steps, and remove the other instances above the count.
   const sparesPlan = demands.planSpares(spareNeedOf(surplus, going, asked))
   const { spares } = sparesPlan
-  const surplusPlan = deferForJobs(round, sparesPlan.writes, demands.isForced)
+  const surplusPlan = deferForJobs(round, sparesPlan.writes, demands.isForced, group)
 
   // 4. Recover the failing instances that nothing else is about to replace.
   const busy = new Set(asked.map(({ instance }) => instance).filter(isDown))
@@ -120,7 +122,8 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   const eligible = idle.filter((instance) => !demands.isJudged(instance))
   const recovery = planRecovery(round, all, eligible, before?.recoveries)
 
-  // 5. Admit what the budgets allow. A spare stands in for an instance, so it is not interrupted on request.
+  // 5. Admit what the budgets allow and the agents acknowledge. A spare stands in for an instance, so it is not
+  // interrupted on request.
   const candidates = onePerInstance(going, [
     ...asked.filter(({ instance }) => !spares.includes(instance)),
     ...recovery.candidates,
@@ -129,6 +132,8 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   const input = { group, instances, steps: [...going.values()], spares, holdWait, surplusOf }
   const admission = admitSteps(round, input, candidates)
   assertBudgetKept(input, admission.admitted)
+  assertAcknowledged(round, group, admission.admitted)
+  const kept = [...going].flatMap(([instance, step]) => requestsOfStep(inProgress(instance, step), before?.quiesce))
   for (const candidate of admission.admitted) going.set(candidate.instance, beginStep(round, candidate))
   const records = new Map(recovery.records)
   for (const { instance, step, record } of recovery.candidates) {
@@ -139,8 +144,8 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   const steps = [...going.values()]
   round.plannedSteps.set(group, steps)
   const waits = [
-    admission.waitsFor,
-    demands.jobWait,
+    ...admission.waits,
+    handshake.wait,
     surplusPlan.wait,
     rolling.waitsFor,
     demands.waitsFor,
@@ -149,6 +154,11 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   const after = storedSteps({
     steps,
     waitsFor: chooseWait(round, [...going.keys()], waits),
+    quiesce: distinctRequests([
+      ...kept.filter(({ mayStart }) => !mayStart),
+      ...[admission, surplusPlan, handshake].flatMap(({ requests }) => requests),
+      ...kept,
+    ]),
     ...storedSpares(round, group, demands, spares, surplusPlan.writes),
     recoveries: [...records.values()],
   })
@@ -167,7 +177,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
 function isOver(inProgress: InstanceInStep): boolean {
   const { round, instance, step } = inProgress
   const kind = stepKinds[step.kind]
-  if (isStepHalted(round, instance) || wouldEndJob(inProgress)) return true
+  if (isStepHalted(round, instance)) return true
   if (kind.isPending(inProgress)) return kind.isAbandoned(inProgress)
   const isMeantToRun = instance.unit.targetState === 'launched' && !(isStopped(instance) && instance.isCurrent)
   if (!isMeantToRun) return true
@@ -179,14 +189,24 @@ function isOver(inProgress: InstanceInStep): boolean {
 }
 
 /**
- * Whether a job has begun between the admission of a step and its action, as it may during a change of leader. The step
- * must then be admitted again. `restart` names what it ends, and the timers of a move are paused before it.
+ * The stored requests that a step keeps until it ends, so that no timer starts a job beside an instance that is not back.
+ * The agents may start the jobs again once the old process is gone, because the instance may need one of them to pass.
  */
-function wouldEndJob(inProgress: StepInProgress): boolean {
-  const { kind, cause, unit, interrupts = [], machine } = inProgress.step
-  if (kind === 'move' || cause.kind === 'restart' || machine === undefined) return false
-  const hasYetToAct = stepKinds[kind].action(inProgress).length > 0
-  return hasYetToAct && findRunningJob(inProgress.round, [unit, ...interrupts], machine) !== undefined
+function requestsOfStep(inProgress: InstanceInStep, stored: readonly QuiesceRequest[] = []): readonly QuiesceRequest[] {
+  const { round, instance, step } = inProgress
+  // A step on a lost machine may never end.
+  if (instance.phase === 'lost') return []
+  const { cluster } = round
+  const units = [step.unit, ...(step.interrupts ?? [])]
+  const jobs = [...units.map((unit) => ({ unit, machine: step.machine })), ...jobsNeeding(cluster, units, step.machine)]
+  const kind = stepKinds[step.kind]
+  const hasActed = !kind.isPending(inProgress) && kind.action(inProgress).length === 0
+  const isOldProcessGone = instance.isCurrent || !instance.run?.isAlive
+  return stored
+    .filter((request) => jobs.map(keyOfJob).includes(keyOfJob(request)))
+    .map((request) =>
+      hasActed && (isOldProcessGone || request.unit === step.unit) ? { ...request, mayStart: true } : request,
+    )
 }
 
 /** The first candidate of each instance, among those to which the instance's present step gives way. */
@@ -226,7 +246,7 @@ function chooseWait(
   inStep: readonly Instance[],
   waits: readonly (StepWait | undefined)[],
 ): StepWait | undefined {
-  // The timers of a job are paused only while a group says that it waits for that job.
+  // A run may take hours, so it is named even beside a step.
   const jobWait = waits.find((wait) => wait?.kind === 'job')
   // A step under way is explanation enough, and a reason that changed with each step would double the writes.
   if (jobWait !== undefined || inStep.some(isProgressing)) return jobWait
@@ -260,8 +280,14 @@ function storedSpares(
 
 /** The stored form has no empty lists but `steps`, and is absent if it would say nothing. */
 function storedSteps(value: GroupSteps): GroupSteps | undefined {
-  const { steps, waitsFor, spares, standIns, spareCreatedAtMs, recoveries } = value
-  const more = { waitsFor, spares: nonEmpty(spares), standIns: nonEmpty(standIns), recoveries: nonEmpty(recoveries) }
+  const { steps, waitsFor, quiesce, spares, standIns, spareCreatedAtMs, recoveries } = value
+  const more = {
+    waitsFor,
+    quiesce: nonEmpty(quiesce),
+    spares: nonEmpty(spares),
+    standIns: nonEmpty(standIns),
+    recoveries: nonEmpty(recoveries),
+  }
   return steps.length === 0 && Object.values(more).every((value) => value === undefined)
     ? undefined
     : { steps, ...more, spareCreatedAtMs: more.spares && spareCreatedAtMs }
@@ -280,5 +306,5 @@ function isSame(one: GroupSteps | undefined, other: GroupSteps | undefined): boo
   )
 }
 
-const summaryOf = ({ waitsFor, spares, standIns, recoveries }: GroupSteps): string =>
-  factKey({ waitsFor, spares, standIns, recoveries })
+const summaryOf = ({ waitsFor, quiesce, spares, standIns, recoveries }: GroupSteps): string =>
+  factKey({ waitsFor, quiesce, spares, standIns, recoveries })

@@ -52,6 +52,16 @@ export const transferCandidates = ({ cluster }: Round, instances: readonly Insta
     return { instance, step: { kind: 'transfer', unit: unit.name, machine, to, order, cause: { kind } }, isForced }
   })
 
+/** A step for each instance whose backup asks to stop it. */
+export const pauseCandidates = ({ cluster }: Round, instances: readonly Instance[]): readonly Candidate[] =>
+  instances.flatMap((instance) => {
+    const { unit, machine } = instance
+    const order = cluster.backupPause(unit.name)
+    if (order === undefined) return []
+    const step = { kind: 'transfer', unit: unit.name, machine, to: machine, order, cause: { kind: 'backup' } } as const
+    return { instance, step }
+  })
+
 /**
  * The moves that a group's requests ask for, and the deletion of each request that is fulfilled or impossible.
  * @param going the group's steps that go on
@@ -93,7 +103,7 @@ const isBusy = ({ cluster }: Round, unit: string, machine: string): boolean =>
   [unit, ...cluster.companionsOf(unit)].some((name) => {
     const owner = cluster.owner(name)
     const state = owner === undefined ? undefined : cluster.application(owner)?.state
-    return isUpdating(state) || cluster.run(name, machine)?.isActivating === true
+    return isUpdating(state) || cluster.jobRunSinceMs(name, machine) !== undefined
   })
 
 function isOpen(round: Round, request: StepRequest, { unit, machine, step }: Instance): boolean {

@@ -78,12 +78,13 @@ const move: StepKind = {
   givesWayTo: (next, step, { machine }) => next.kind === 'update' && machine !== step.machine,
 }
 
-/** The leader's loop for backups carries out a transfer. The step only holds its share of the budget. */
+/** The leader's loop for backups carries out a transfer, and a backup its own pause. The step only holds its share of the budget. */
 const transfer: StepKind = {
   identifiedBy: 'order',
   takesCompanions: true,
   action: () => [],
-  isPending: ({ round, step }) => round.cluster.transfer(step.unit)?.id === step.order,
+  isPending: ({ round: { cluster }, step: { unit, order } }) =>
+    [cluster.transfer(unit)?.id, cluster.backupPause(unit)].includes(order),
   isAbandoned: () => false,
   isResult: () => true,
   givesWayTo: () => false,

@@ -19,7 +19,7 @@ it.each(['Global=true', '[Service]\nExecStop=/bin/undo'])('a rollback runs a one
 it('a rollback by hand runs a global oneshot on one machine at a time', () => {
   const { commit, pass } = clusterWith(group('setup', 'v2', oneshot, 'Global=true'))
   commit([group('setup', 'v1', oneshot, 'Global=true')], { cause: { kind: 'rollback', to: 1 } })
-  expect(pass(1)).toEqual(['start setup v1'])
+  expect(pass(2)).toEqual(['start setup v1'])
 })
 
 it('a unit that is only loaded gets its text at once, and is not started', () => {

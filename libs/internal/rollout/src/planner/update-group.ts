@@ -7,6 +7,7 @@ import { groupOf, type Step } from '../steps.ts'
 import type { Candidate } from './admission.ts'
 import type { ApplicationContext } from './application-context.ts'
 import type { GroupProgress } from './group-progress.ts'
+import { deferForJobs, type Handshake, movesWithText } from './handshake.ts'
 import { compareByAvailability, type Instance, isDown, isStopped } from './instances.ts'
 import type { StoredUnit, UnitText } from './observation.ts'
 import type { GroupSpec } from './parsed-revision.ts'
@@ -14,7 +15,6 @@ import { type GroupDemands, planSteps } from './plan-group.ts'
 import { setTargetState } from './removal.ts'
 import { restartStep } from './requested-steps.ts'
 import type { Decision, Round, Write } from './round.ts'
-import { deferForJobs, type JobWait, movesWithText } from './running-jobs.ts'
 import { createUnit, planSpares, type SurplusPlan } from './spares.ts'
 import { giveText } from './step-kinds.ts'
 import { drainMsOfUpdate, guardsData, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
@@ -34,8 +34,8 @@ type Surroundings = {
   /** Set while an instance of any group has crashed with the new text. No serving instance takes a step then. */
   readonly crashWait: Extract<StepWait, { readonly kind: 'instance' }> | undefined
   readonly surplusOf: GroupDemands['surplusOf']
-  /** The job that holds back a write of `prepareGroup`. */
-  readonly jobWait: JobWait | undefined
+  /** The handshake of the writes that `prepareGroup` holds back. */
+  readonly handshake: Handshake | undefined
   /** The `companionSpec` of another group, if it has one. */
   readonly companionSpecOf: (group: string) => readonly GroupSpec[]
 }
@@ -58,10 +58,10 @@ export function updateGroup(
   surroundings: Surroundings,
 ): Decision & SurplusPlan & { readonly started: readonly string[] } {
   const { name, goal, instances, surplus, instanceNames } = group
-  const { crashWait, surplusOf, companionSpecOf, jobWait } = surroundings
+  const { crashWait, surplusOf, companionSpecOf, handshake } = surroundings
   const starts = planStarts(round, context, group)
   // A step would run the text that a deferred write only loads.
-  const updates = jobWait === undefined ? updateCandidates(round, context, group) : []
+  const updates = handshake?.wait === undefined ? updateCandidates(round, context, group) : []
   const isTryingGoal =
     updates.length > 0 || (goal !== undefined && instances.some(({ step }) => step?.hash === goal.text.hash))
   const spareSpec = isTryingGoal ? goal : specOfNewUnits(group)
@@ -90,7 +90,7 @@ export function updateGroup(
     holdWait: crashWait,
     waitsFor: waitOfUpdate(group, surroundings),
     planSpares: (need) => planSpares(round, sparesInput, need),
-    jobWait,
+    handshake,
     isForced: context.application.isForced,
   })
   const { started } = starts

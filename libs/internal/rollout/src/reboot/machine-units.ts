@@ -3,6 +3,7 @@ import { getOrCreate, groupBy } from '@cluster/prelude'
 import { unavailableLimit } from '../budget.ts'
 import { briefFailure } from '../facts/failure.ts'
 import type { Blocker, Wait } from '../facts/wait.ts'
+import { askToQuiesce, distinctRequests, jobsStoppedWith } from '../planner/handshake.ts'
 import {
   asBlocker,
   hasYetToPass,
@@ -15,7 +16,6 @@ import {
 import { blockerIn, keysOf, openLedger } from '../planner/ledger.ts'
 import { blockerByPhase } from '../planner/phases.ts'
 import type { Round } from '../planner/round.ts'
-import { findRunningJob } from '../planner/running-jobs.ts'
 import { groupOf } from '../steps.ts'
 import type { RebootSlot } from './reboot.ts'
 
@@ -126,8 +126,12 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
       return undefined
     },
 
-    /** The wait for a job that runs on the machine, whether it will leave or stay. */
-    jobWait: (machine: string): Wait | undefined => findRunningJob(round, unitsOn(machine), machine),
+    /** The handshake for the jobs on the machine, whether they will leave or stay, and for those that depend on its units. */
+    handshake(machine: string, isForced: boolean | undefined, stored: RebootSlot['quiesce']) {
+      const units = isForced ? [] : instancesOn(machine).map(({ unit }) => unit.name)
+      const { requests, wait } = askToQuiesce(round, jobsStoppedWith(cluster, units, machine), stored)
+      return { wait, quiesce: requests.length === 0 ? undefined : distinctRequests(requests) }
+    },
 
     /** Why the drain of the machine is not over: a unit has yet to leave it, or to run on its next machine. */
     drainWait(machine: string): Wait | undefined {

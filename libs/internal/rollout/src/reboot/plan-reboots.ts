@@ -114,8 +114,8 @@ function advance(context: Context, slot: RebootSlot): RebootSlot | readonly Rebo
       { ...stored, slots: (stored?.slots ?? []).flatMap((each) => (each === slot ? (next ?? []) : each)) },
       events,
     )
-  const waiting = (reason: Wait): RebootSlot | readonly RebootWrite[] => {
-    const next = { ...slot, waitsFor: reason }
+  const waiting = (reason: Wait, quiesce?: RebootSlot['quiesce']): RebootSlot | readonly RebootWrite[] => {
+    const next = { ...slot, waitsFor: reason, quiesce }
     if (slot.isOverdue || context.round.wallMs - slot.sinceMs < overdueAfterMs) return next
     return replace({ ...next, isOverdue: true }, { machine, kind: 'reboot-overdue', waitsFor: reason })
   }
@@ -123,12 +123,18 @@ function advance(context: Context, slot: RebootSlot): RebootSlot | readonly Rebo
   // A request for the next boot does not cancel this one.
   if (request === undefined || (request.bootId === slot.bootId && !isSlotOf(slot, request)))
     return replace(undefined, { machine, kind: 'reboot-cancelled', state })
-  if (registered(machine) === undefined) return waiting({ kind: state === 'cleared' ? 'boot' : 'machine-down' })
+  if (registered(machine) === undefined) {
+    // A machine may never come back, and the jobs of other machines must not stay paused then.
+    const isLost = context.round.cluster.machine(machine).status === 'lost'
+    const quiesce = isLost ? slot.quiesce?.filter((each) => each.machine === machine) : slot.quiesce
+    return waiting({ kind: state === 'cleared' ? 'boot' : 'machine-down' }, quiesce)
+  }
   if (state !== 'settling' && hasRebooted(context, machine, slot)) {
-    const next = { ...slot, state: 'settling', waitsFor: undefined } as const
+    const next = { ...slot, state: 'settling', waitsFor: undefined, quiesce: undefined } as const
     return replace(next, { machine, kind: 'reboot-settling' })
   }
-  if (state === 'cleared') return waiting({ kind: request.source === 'fleetlock' ? 'fleetlock' : 'shutdown' })
+  if (state === 'cleared')
+    return waiting({ kind: request.source === 'fleetlock' ? 'fleetlock' : 'shutdown' }, slot.quiesce)
   if (state === 'settling') {
     const wait = units.settleWait(slot) ?? ownMemberWait(context, machine)
     if (wait !== undefined) return waiting(wait)
@@ -141,6 +147,8 @@ function advance(context: Context, slot: RebootSlot): RebootSlot | readonly Rebo
   const wait =
     units.drainWait(machine) ?? brakeWait(context) ?? objection(context, { machine, request }, others, () => true)
   if (wait !== undefined) return waiting(wait)
+  const { wait: jobWait, quiesce } = units.handshake(machine, request.isForced, slot.quiesce)
+  if (jobWait !== undefined) return waiting(jobWait, quiesce)
   const ready = units.readyUnits(machine)
   const event: RebootEvent = {
     machine,
@@ -148,7 +156,7 @@ function advance(context: Context, slot: RebootSlot): RebootSlot | readonly Rebo
     units: ready.map(({ unit }) => unit),
     count: ready.length,
   }
-  return replace({ ...slot, state: 'cleared', units: ready, waitsFor: undefined }, event)
+  return replace({ ...slot, state: 'cleared', units: ready, waitsFor: undefined, quiesce }, event)
 }
 
 function ownMemberWait({ storeMembers, requests }: Context, machine: string): Wait | undefined {
@@ -165,7 +173,7 @@ const clusterWait = (context: Context): Wait | undefined =>
   brakeWait(context) ??
   (context.rollingApplication ? { kind: 'rollout', application: context.rollingApplication } : undefined)
 
-/** Why the store, a budget or a running job does not allow this machine's reboot, beside the slots of other machines. */
+/** Why the store or a budget does not allow this machine's reboot, beside the slots of other machines. */
 function objection(
   context: Context,
   { machine, request }: Pick<Candidate, 'machine' | 'request'>,
@@ -179,13 +187,19 @@ function objection(
   return (
     storeObjection(storeMembers(), { ...question, holders: slots.map((slot) => slot.machine) }) ??
     // No budget can ever be kept on a single machine.
-    (context.isOnlyMachine(machine) ? undefined : units.budgetObjection({ ...question, slots, stays })) ??
-    (question.isForced ? undefined : units.jobWait(machine))
+    (context.isOnlyMachine(machine) ? undefined : units.budgetObjection({ ...question, slots, stays }))
   )
 }
 
-const objectionToSlot = (context: Context, candidate: Candidate, slots: readonly RebootSlot[]) =>
-  objection(context, candidate, slots, (instance) => !context.units.canLeave(instance))
+/** Why a machine gets no slot. A running job is waited for in the queue, where it holds up no other machine. */
+function objectionToSlot(context: Context, candidate: Candidate, slots: readonly RebootSlot[]) {
+  const { machine, request } = candidate
+  const wait = objection(context, candidate, slots, (instance) => !context.units.canLeave(instance))
+  if (wait !== undefined) return { wait, quiesce: undefined }
+  const stored = context.stored?.waits?.find((each) => each.machine === machine)?.quiesce
+  const handshake = context.units.handshake(machine, request.isForced, stored)
+  return handshake.wait?.kind === 'job' ? handshake : { wait: undefined, quiesce: stored }
+}
 
 /** Gives the free slot to the first candidate that may have it. A machine that is blocked holds up only the leader. */
 function planFreeSlot(context: Context, base: RebootSlots, candidates: readonly Candidate[]): readonly RebootWrite[] {
@@ -204,18 +218,18 @@ function planFreeSlot(context: Context, base: RebootSlots, candidates: readonly 
     const before = storedWait(machine)
     const isLast =
       machine === leader && (isYoung(before, leaderDelayMs) || waits.some((wait) => isYoung(wait, overtakeAfterMs)))
-    const objected = objectionToSlot(context, candidate, base.slots)
+    const { wait: objected, quiesce } = objectionToSlot(context, candidate, base.slots)
     const reason: Wait | undefined = objected ?? (isLast ? { kind: 'leader-last' } : undefined)
     if (reason === undefined) {
       const { bootId, atMs: requestedAtMs, source } = request
-      const slot = { machine, state: 'leaving', bootId, requestedAtMs, sinceMs: round.wallMs } as const
+      const slot = { machine, state: 'leaving', bootId, requestedAtMs, sinceMs: round.wallMs, quiesce } as const
       return store(context, { ...base, slots: [...base.slots, slot] }, [{ machine, kind: 'reboot-leaving', source }])
     }
     if (waits.length >= waitsMax && machine !== leader) {
       isAnyLeftOut = true
       continue
     }
-    waits.push({ machine, waitsFor: reason, sinceMs: before?.sinceMs ?? round.wallMs })
+    waits.push({ machine, waitsFor: reason, sinceMs: before?.sinceMs ?? round.wallMs, quiesce })
     if (objected !== undefined && factKey(before?.waitsFor) !== factKey(objected))
       events.push({ machine, kind: 'reboot-waits', waitsFor: objected })
   }
@@ -235,7 +249,7 @@ function planFullSlots(context: Context, base: RebootSlots, candidates: readonly
   )
   const others = slots.filter((slot) => slot !== stalled)
   const mayGo = (candidate: Candidate): boolean =>
-    !deferred.includes(candidate.machine) && objectionToSlot(context, candidate, others) === undefined
+    !deferred.includes(candidate.machine) && objectionToSlot(context, candidate, others).wait === undefined
   if (stalled !== undefined && clusterWait(context) === undefined && candidates.some(mayGo)) {
     const { machine, waitsFor } = stalled
     const after = { slots: others, deferred: [...new Set([...deferred, machine])] }

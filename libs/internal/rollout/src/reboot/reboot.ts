@@ -3,6 +3,7 @@
  * goes through `leaving`, `cleared` and `settling`. A slot has no TTL: only the end of its request frees it.
  */
 import type { Wait } from '../facts/wait.ts'
+import type { QuiesceRequest } from '../steps.ts'
 
 /** Who asks for a reboot. For `fleetlock`, the client reboots the machine; otherwise fleetd does. */
 export const rebootSources = ['operator', 'reboot-required', 'fleetlock'] as const
@@ -41,6 +42,8 @@ export type RebootSlot = {
   readonly units?: readonly { readonly unit: string; readonly invocation?: string | undefined }[] | undefined
   /** It has been held for 30 minutes. The leader decides that, so that the clock of a client plays no part. */
   readonly isOverdue?: true | undefined
+  /** The requests for the jobs that the reboot would cut off. They begin when nothing else is in the way, and end with the boot. */
+  readonly quiesce?: readonly QuiesceRequest[] | undefined
   /** Why the next state has not begun. */
   readonly waitsFor?: Wait | undefined
 }
@@ -51,7 +54,12 @@ export type RebootSlots = {
   /** Why the requests without a slot wait, unless `waits` has a reason of their own. */
   readonly waitsFor?: Wait | undefined
   readonly waits?:
-    | readonly { readonly machine: string; readonly waitsFor: Wait; readonly sinceMs: number }[]
+    | readonly {
+        readonly machine: string
+        readonly waitsFor: Wait
+        readonly sinceMs: number
+        readonly quiesce?: RebootSlot['quiesce']
+      }[]
     | undefined
   /** Machines that have given their slot back because their units could not leave. They go last. */
   readonly deferred?: readonly string[] | undefined

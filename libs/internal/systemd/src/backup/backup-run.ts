@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs'
 import { type BackupOrders, type BackupResult, listedSnapshotsMax, type Snapshot } from '@cluster/rollout'
 import { DataFailureError, failureOf } from './failure.ts'
 import { jobFiles, readJson, writeJson } from './job-files.ts'
-import { waitUntilResumed, waitUntilStoppable, whilePaused } from './pause.ts'
+import { waitForStep, waitUntilResumed, waitUntilStoppable, whilePaused } from './pause.ts'
 import { type DataContext, listSnapshots, restic, resticError, runLocking } from './restic.ts'
 import { discardAbandonedStaging } from './restore.ts'
 import {
@@ -30,14 +30,16 @@ export async function runBackup(given: Omit<DataContext, 'set'>): Promise<Backup
     rmSync(files.running, { force: true })
     return result
   }
-  writeJson(files.running, { pid: process.pid, atMs: Math.floor(clock.nowMs()) })
+  const running = { pid: process.pid, atMs: Math.floor(clock.nowMs()) }
+  writeJson(files.running, running)
+  const wantPause = (wantsPause: boolean): void => writeJson(files.running, { ...running, wantsPause })
   try {
     const orders = await waitForOrders(given)
     // The agent deletes the orders when it learns that the set has left.
     const readConfirmedAtMs = () => (readOrders(job) ?? orders).confirmedAtMs
     const context = { ...given, set: orders.set, readConfirmedAtMs }
     const earlier = await openRepository(context, orders)
-    const { snapshot, partial, skipped } = await save(context, earlier)
+    const { snapshot, partial, skipped } = await save(context, earlier, wantPause)
     say(`Saved snapshot ${snapshot.id.slice(0, 8)}, of ${snapshot.bytes} bytes.`)
     // The new snapshot counts for its day, as it does in the next run's listing.
     const tags = [...tagsOf(context.set, 'stopped', readConfirmedAtMs())]
@@ -89,7 +91,7 @@ async function openRepository(context: DataContext, orders: BackupOrders): Promi
   return []
 }
 
-async function save(context: DataContext, earlier: readonly StoredSnapshot[]) {
+async function save(context: DataContext, earlier: readonly StoredSnapshot[], wantPause: (isWanted: boolean) => void) {
   const { set, job, say } = context
   const notes: SaveNotes = { volumes: {}, previous: earlier.find(isComplete)?.id, empty: [] }
   const readStarting = (): readonly string[] => readOrders(job)?.starting ?? []
@@ -108,10 +110,13 @@ async function save(context: DataContext, earlier: readonly StoredSnapshot[]) {
   try {
     while (snapshot === undefined) {
       await waitUntilStoppable(context, readStarting)
+      wantPause(true)
+      await waitForStep(context, () => readOrders(job)?.awaitsStep === true)
       snapshot = await withoutRejected(context, () => saveStopped(context, notes, partial, readStarting))
     }
   } finally {
     await waitUntilResumed(context).catch(() => undefined)
+    wantPause(false)
   }
   return { snapshot, partial, skipped }
 }

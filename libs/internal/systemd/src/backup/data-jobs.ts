@@ -8,7 +8,7 @@ import * as v from 'valibot'
 import { runCommand } from './command.ts'
 import { jobFiles, readJson, shortNameOf, writeJson } from './job-files.ts'
 
-const runningSchema = v.object({ pid: v.number(), atMs: v.number() })
+const runningSchema = v.object({ pid: v.number(), atMs: v.number(), wantsPause: v.optional(v.boolean()) })
 
 /**
  * Implements `DataJobs` of `@cluster/fleet`.
@@ -30,6 +30,10 @@ export function createDataJobs(program: readonly string[], directory?: string) {
       const hint = `see why: fleetctl journal ${job}`
       const failure = { kind: 'failed', text: 'the backup was killed', hint } as const
       return { endedAtMs: running.atMs, failure } satisfies BackupResult
+    },
+    async isPauseWanted(job: string): Promise<boolean> {
+      const running = v.parse(v.optional(runningSchema), readJson(jobFiles(job, directory).running))
+      return running?.wantsPause === true && existsSync(`/proc/${running.pid}`)
     },
     run: (job: string, task: DataTask, signal: AbortSignal): Promise<unknown> =>
       enqueue(job, () => runTask(program, job, task, signal)),

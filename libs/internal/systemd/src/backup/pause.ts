@@ -92,6 +92,25 @@ export async function waitUntilStoppable(context: DataContext, readStarting: () 
   }
 }
 
+const stepWaitMs = 3_600_000
+
+/** Waits until the leader has admitted the pause, if it needs a step. Throws `not-ready` after an hour. */
+export async function waitForStep(
+  context: Pick<DataContext, 'set' | 'clock' | 'signal' | 'say'>,
+  isAwaited: () => boolean,
+): Promise<void> {
+  const { set, clock, signal, say } = context
+  const endMs = clock.monotonicMs() + stepWaitMs
+  if (isAwaited()) say(`Waiting until the budget of ${set.unit} and the jobs that depend on it allow a pause.`)
+  while (isAwaited()) {
+    if (clock.monotonicMs() > endMs) {
+      const text = `for an hour, the cluster has not allowed a pause of ${set.unit}: another instance is down, a job depends on it, or there is no leader`
+      throw new DataFailureError({ kind: 'not-ready', text, hint: 'see what is in the way: fleetctl status' })
+    }
+    await clock.sleep(200, signal)
+  }
+}
+
 /** A pause that has begun. Its signal fires with `pause-limit` if the gate ends first. */
 export type Pause = NonNullable<ResticOptions['pause']> & {
   readonly signal: AbortSignal

@@ -4,6 +4,7 @@ import { isExecuting, isUnitReady, isUnitRunning } from '@cluster/fleet-api'
 import {
   type BackupObservation,
   type BackupRecord,
+  type BackupSet,
   groupOf,
   isTransferring,
   knowsRepository,
@@ -12,11 +13,12 @@ import {
 } from '@cluster/rollout'
 import type { Policy } from '@cluster/scheduler'
 import { readFleetSettings } from '@cluster/unit-file/internal'
-import { isBackupJob } from '../../registry/backup-records.ts'
+import { askedPauseOf, isBackupJob } from '../../registry/backup-records.ts'
 import { type ClusterView, unitStatesOnLiveMachines } from '../../registry/cluster-view.ts'
 import { swapDataRecord } from '../../registry/key-client.ts'
 import { keyWakesWatcher } from '../../registry/keys.ts'
 import type { DataRecordWrite } from '../../registry/placement-codecs.ts'
+import { unitsNeededByJob } from '../../registry/ready-instances.ts'
 import type { LeaderContext } from '../context.ts'
 import { unitsWithOwnHome } from '../placement/data-records.ts'
 import { findMoveDestination } from '../placement/placement-queries.ts'
@@ -63,6 +65,7 @@ export function writeBackupRecords(leader: LeaderContext): Promise<void> {
       resync ||
       keys.some((key) => {
         if (key.kind === 'backup' || key.kind === 'data-report') return true
+        if (key.kind === 'steps' && records.dataReport.size > 0) return true
         if (isBusy) return keyWakesWatcher(key, 'rollout')
         if (!['application', 'job-object', 'target-state', 'target', 'owner'].includes(key.kind)) return false
         return records.backup.size > 0 || ('unit' in key && isBackupJob(key.unit))
@@ -98,6 +101,7 @@ function observeBackup(
     machine,
     home: stored && isTransferring(record?.transfer) ? homeOfSet(view, stored) : undefined,
     report: (id) => records.dataReport.get(`${job}/${id}`),
+    pause: set && observePause(view, job, set),
     isAdmitted({ id, isForced }) {
       const steps = records.steps.get(groupOf(unit))?.steps ?? []
       if (steps.some((step) => step.kind === 'transfer' && step.unit === unit && step.order === id)) return true
@@ -122,6 +126,19 @@ function observeBackup(
           unitStatesOnLiveMachines(view, name).every((state) => state.machine === to),
       ),
   }
+}
+
+/** Whether the pause of a backup concerns units outside its set, and which run has its step. */
+function observePause(view: ClusterView, job: string, set: BackupSet): BackupObservation['pause'] {
+  const { units, records } = view
+  const names = new Set(set.units.flatMap((unit) => [unit, groupOf(unit)]))
+  const isDependentJob = ([unit, owner]: readonly [string, string]): boolean =>
+    owner === set.application && !names.has(unit) && unitsNeededByJob(units.get(unit)).some((name) => names.has(name))
+  if (set.mode !== 'stop' || (set.instance === undefined && ![...records.owner].some(isDependentJob))) return undefined
+  const asked = askedPauseOf(view, job)
+  const steps = records.steps.get(groupOf(set.unit))?.steps ?? []
+  const hasStep = steps.some(({ unit, order }) => unit === set.unit && order === asked)
+  return { pausesInStep: true, admittedPause: hasStep ? asked : undefined }
 }
 
 /** The writes that give a set the home to which its transfer has brought the data. */

@@ -1,10 +1,10 @@
-/** The leader's loop that stores the runs of oneshots, and logs those that were cut off. */
+/** The leader's loop that stores the runs of oneshots, logs those that were cut off, and passes requests on to their agents. */
 import { factKey } from '@cluster/rollout'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import type { LeaderLoop } from '../context.ts'
-import { awaitedJobs, nextJobRuns } from './job-runs.ts'
+import { nextJobRuns, quiesceRequests } from './job-runs.ts'
 
 const writesAtOnce = 8
 const idleMs = 3_600_000
@@ -14,7 +14,7 @@ export const recordJobRuns: LeaderLoop = (leader, first) => {
   const { registry, observed, eventWriter, clock, signal } = leader
   /** The units whose records may be out of date. */
   const due = new Set<string>()
-  /** The units with an active run or a pause, which changes of machines and steps concern. */
+  /** The units with an active run or a request, which changes of machines and steps concern. */
   const open = new Set<string>()
 
   const note = (view: ClusterView, names: Iterable<string>): void => {
@@ -31,7 +31,7 @@ export const recordJobRuns: LeaderLoop = (leader, first) => {
       keys.flatMap((key) => ('unit' in key ? key.unit : [])),
     )
     if (keys.some(({ kind }) => kind === 'steps' || kind === 'reboot-slots'))
-      note(view, [...open, ...awaitedJobs(view).map(({ unit }) => unit)])
+      note(view, [...open, ...quiesceRequests(view).map(({ unit }) => unit)])
     if (machines.size > 0) note(view, open)
     return due.size > 0
   }
@@ -54,7 +54,7 @@ export const recordJobRuns: LeaderLoop = (leader, first) => {
       }
       const before = view.records.jobRuns.get(name)
       const after = nextJobRuns(name, { view, isLost, wallMs: Math.floor(clock.nowMs()) })
-      open[after !== undefined && after.active.length + after.pausedOn.length > 0 ? 'add' : 'delete'](name)
+      open[after !== undefined && after.active.length + after.requests.length > 0 ? 'add' : 'delete'](name)
       if (factKey(before) === factKey(after)) return
       const written = await registry.engine.keys
         .jobRuns(name)

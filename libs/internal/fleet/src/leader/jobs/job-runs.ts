@@ -3,9 +3,9 @@
  * later leader notices a run that never ended, and the result, so that it outlives a move and a reboot. Pure.
  */
 import { isExecuting } from '@cluster/fleet-api'
-import { quoteLengthMax, type Wait } from '@cluster/rollout'
+import { type QuiesceRequest, quoteLengthMax } from '@cluster/rollout'
 import { describeUnit } from '@cluster/unit-file/internal'
-import { type ClusterView, type RegistryUnit, rebootSlotOf } from '../../registry/cluster-view.ts'
+import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
 import type { UnitState } from '../../registry/codec.ts'
 import type { ActiveRun, EndedRun, JobRuns } from '../../registry/job-runs-codec.ts'
 
@@ -63,8 +63,8 @@ export function nextJobRuns(name: string, input: JobRunsInput): JobRuns | undefi
   }
 
   const runs = { active: active.slice(0, machinesMax), last: last.slice(0, machinesMax) }
-  const pausedOn = findPauses(name, view).slice(0, machinesMax)
-  return active.length + last.length + pausedOn.length === 0 ? undefined : { ...runs, pausedOn }
+  const requests = quiesceRequests(view).filter((request) => request.unit === name)
+  return active.length + last.length + requests.length === 0 ? undefined : { ...runs, requests }
 }
 
 const isWantedOn = ({ targetState, machine, requirements }: RegistryUnit, id: string): boolean =>
@@ -103,22 +103,8 @@ function resultOf(state: UnitState): Outcome {
   return reason?.kind === 'condition' ? 'none' : { result: 'success' }
 }
 
-/** The jobs for which a step, a removal or a reboot waits. */
-export function awaitedJobs({ records }: ClusterView) {
+/** The requests that groups and reboots have stored. */
+export function quiesceRequests({ records }: ClusterView): readonly QuiesceRequest[] {
   const { slots = [], waits = [] } = records.rebootSlots.get('') ?? {}
-  const all: readonly { readonly waitsFor?: Wait | undefined }[] = [...records.steps.values(), ...slots, ...waits]
-  return all.flatMap(({ waitsFor }) => (waitsFor?.kind === 'job' ? waitsFor : []))
-}
-
-/** A pause begins with the wait for the job. It lasts while other jobs there are awaited, and until the change is made. */
-function findPauses(name: string, view: ClusterView): readonly string[] {
-  const waits = awaitedJobs(view)
-  const isChanging = (id: string): boolean =>
-    waits.some(({ machine }) => machine === id) ||
-    (rebootSlotOf(view, id)?.state ?? 'settling') !== 'settling' ||
-    [...view.records.steps.values()].some(({ steps }) =>
-      steps.some(({ unit, machine, interrupts }) => machine === id && (unit === name || interrupts?.includes(name))),
-    )
-  const kept = view.records.jobRuns.get(name)?.pausedOn.filter(isChanging) ?? []
-  return [...new Set([...kept, ...waits.flatMap(({ unit, machine }) => (unit === name ? machine : []))])]
+  return [...records.steps.values(), ...slots, ...waits].flatMap(({ quiesce = [] }) => quiesce)
 }

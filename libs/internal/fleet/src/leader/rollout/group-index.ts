@@ -3,8 +3,8 @@
 import { getOrCreate, SetMultimap } from '@cluster/prelude'
 import { groupOf, unitsThatRestart } from '@cluster/rollout'
 import { isReplacing } from '@cluster/scheduler/internal'
-import { triggeredUnitName } from '@cluster/unit-file/internal'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
+import { unitsNeededByJob } from '../../registry/ready-instances.ts'
 import { setOrDelete } from '../../registry/snapshot-map.ts'
 
 export type GroupIndex = ReturnType<typeof createGroupIndex>
@@ -19,9 +19,9 @@ export function createGroupIndex() {
   const stepped = new SetMultimap<string, string>()
   const owned = new SetMultimap<string, string>()
   const dependents = new SetMultimap<string, string>()
-  const timers = new SetMultimap<string, string>()
-  /** The unit that each timer starts. */
-  const timed = new Map<string, string>()
+  const jobs = new SetMultimap<string, string>()
+  /** The units that each job depends on. */
+  const needs = new Map<string, readonly string[]>()
   const replacers = new Map<string, RegistryUnit>()
   const machineTexts = new Map<string, Map<string, string>>()
   const links = new Map<string, { readonly owner: string | undefined; readonly required: readonly string[] }>()
@@ -34,12 +34,10 @@ export function createGroupIndex() {
       units[unit !== undefined || owner !== undefined || isRequested ? 'add' : 'delete'](group, name)
       stepped[isRequested || (unit !== undefined && needsSteps(unit)) ? 'add' : 'delete'](group, name)
       setOrDelete(replacers, name, unit?.requirements.replaces.length ? unit : undefined)
-      if (name.endsWith('.timer')) {
-        const started = unit && triggeredUnitName(name, unit.options)
-        timers.delete(timed.get(name) ?? '', name)
-        if (started !== undefined) timers.add(started, name)
-        setOrDelete(timed, name, started)
-      }
+      const needed = unitsNeededByJob(unit)
+      for (const other of needs.get(name) ?? []) jobs.delete(other, name)
+      for (const other of needed) jobs.add(other, name)
+      setOrDelete(needs, name, needed.length === 0 ? undefined : needed)
       const before = links.get(name)
       const required = unit === undefined ? [] : unitsThatRestart(name, unit.options)
       for (const other of before?.required ?? []) dependents.delete(other, name)
@@ -60,7 +58,7 @@ export function createGroupIndex() {
     unitsOf: (group: string): ReadonlySet<string> => units.get(group),
     groupsOf: (application: string): ReadonlySet<string> => new Set(Array.from(owned.get(application), groupOf)),
     dependentsOf: (unit: string): ReadonlySet<string> => dependents.get(unit),
-    timersOf: (unit: string): ReadonlySet<string> => timers.get(unit),
+    jobsNeeding: (unit: string): ReadonlySet<string> => jobs.get(unit),
     /** The names of the units whose `Replaces=` matches this one. */
     replacersOf: (unit: RegistryUnit): readonly string[] =>
       [...replacers.values()].flatMap((other) => (isReplacing(other, unit) ? other.name : [])),

@@ -58,31 +58,45 @@ it.each(['MaxUnavailable=1', 'Recover=restart'])('a group with only %s is planne
   expect(observe(unitKeys(unit, `[X-Fleet]\n${line}\n`)).index.mayNeedSteps(unit)).toBe(true),
 )
 
-it.each([
-  ['is due in two seconds', { subState: 'waiting', report: { timer: { nextElapseMs: 2000 } } }, true],
-  ['has elapsed, and the run is not published yet', { subState: 'running' }, true],
-  ['is no longer paused', { subState: 'dead', report: { reason: { kind: 'job-runs' as const, text: '' } } }, true],
-  ['is due in a minute', { subState: 'waiting', report: { timer: { nextElapseMs: 60_000 } } }, false],
-])('an idle job whose timer %s is waited for only if its run is imminent', (_, timer, isRunning) => {
-  const { jobRunSinceMs } = observe({
-    ...unitKeys('job.timer', '[Timer]\nOnCalendar=daily\n'),
-    ...stateKeys('job.timer', timer),
-    ...stateKeys('job.service', { activeState: 'inactive', subState: 'dead' }),
-  })
-  expect(jobRunSinceMs('job.service', 'm1') !== undefined).toBe(isRunning)
-})
+const request = { unit: 'job.service', machine: 'm1', id: 7 }
+const idle = (quiesced: readonly number[]) =>
+  stateKeys(request.unit, { activeState: 'inactive', subState: 'dead', report: { quiesced } })
+const passedOn = { 'job/job.service/runs': JSON.stringify({ active: [], last: [], requests: [request] }) }
 
 it.each([
-  [59_000, [], true],
-  [59_000, ['m1'], false],
-  [2000, ['m1'], true],
-  [60_000, [], false],
-])('a move waits for a timer that is due in %i ms and is paused on %j: %j', (nextElapseMs, pausedOn, waits) => {
-  const { jobRunSinceMs } = observe({
-    ...unitKeys('job.timer', '[Timer]\nOnCalendar=daily\n'),
-    ...stateKeys('job.timer', { subState: 'waiting', report: { timer: { nextElapseMs } } }),
-    ...stateKeys('job.service', { activeState: 'inactive', subState: 'dead' }),
-    'job/job.service/runs': JSON.stringify({ active: [], last: [], pausedOn }),
+  ['its ID', { ...idle([6, 7]), ...passedOn }, true],
+  ['the ID of an earlier request', { ...idle([6]), ...passedOn }, false],
+  ['an ID that the leader has not passed on', idle([7]), false],
+  ['no state', passedOn, false],
+  [
+    'its ID, and cannot publish its states',
+    { ...idle([7]), ...passedOn, ...machineKeys('m1', { isStale: true }) },
+    false,
+  ],
+])('a request is acknowledged only by a current answer: an agent has %s', (_, keys, expected) =>
+  expect(observe(keys).isAcknowledged(request, 'm1')).toBe(expected),
+)
+
+it('a job that its agent refuses because of a conflict needs no answer', () => {
+  const rival = unitKeys('a.service', '[X-Fleet]\nGlobal=true\nConflicts=job.*\n')
+  const job = unitKeys(request.unit, '[Service]\nType=oneshot\n[X-Fleet]\nGlobal=true\n')
+  expect([job, { ...job, ...rival }].map((keys) => observe(keys).isAcknowledged(request, 'm1'))).toEqual([false, true])
+})
+
+it('an agent does not acknowledge for another machine', () =>
+  expect(observe({ ...idle([7]), ...passedOn, ...machineKeys('m2') }).isAcknowledged(request, 'm2')).toBe(false))
+
+it.each([
+  ['[X-Fleet]\nStartAfter=db@.service', 'shop', true],
+  ['[Unit]\nAfter=db@1.service', 'shop', true],
+  ['[Unit]\nRequires=db@1.service', 'shop', true],
+  ['[Unit]\nAfter=db@2.service', 'shop', false],
+  ['[X-Fleet]\nStartAfter=db@.service', 'wiki', false],
+])('a job with %j of the application %s needs db@1 of shop: %s', (lines, owner, expected) => {
+  const { jobsNeeding } = observe({
+    ...unitKeys('job.service', `[Service]\nType=oneshot\nExecStart=/bin/work\n${lines}\n`),
+    'job/job.service/app': owner,
+    'job/db@1.service/app': 'shop',
   })
-  expect(jobRunSinceMs('job.service', 'm1', true) !== undefined).toBe(waits)
+  expect([...jobsNeeding('db@1.service')]).toEqual(expected ? ['job.service'] : [])
 })

@@ -7,7 +7,7 @@ import { groupOf, isTransferring, type Observation, type ObservedMachine, type S
 import type { Policy } from '@cluster/scheduler'
 import { computeTargetUnits, matchesMetadata, unitFromStoredText } from '@cluster/scheduler/internal'
 import { matchGlob } from '@cluster/unit-file/internal'
-import { backupRecordOf } from '../../registry/backup-records.ts'
+import { askedPauseOf, backupRecordOf } from '../../registry/backup-records.ts'
 import {
   type ClusterView,
   rebootSlotOf,
@@ -18,7 +18,7 @@ import type { ParsedKey } from '../../registry/keyspace.ts'
 import { nextOrderId } from '../../registry/order-id.ts'
 import { canMove, canPlace, companionsOf, isPassedOver } from '../placement/placement-queries.ts'
 import type { GroupIndex } from './group-index.ts'
-import { jobRunSinceMs, runOnMachine } from './runs.ts'
+import { isAcknowledged, jobRunSinceMs, runOnMachine } from './runs.ts'
 
 /** `placement` is whatever the scheduler reads. `replacers` are the units with `Replaces=`. */
 export type Topic =
@@ -37,7 +37,7 @@ export function topicsOf(key: ParsedKey): readonly Topic[] {
   if (key.kind === 'reboot-request') return [`machine ${key.machine}`]
   if (key.kind === 'reboot-slots') return ['machines', 'placement']
   if (!('unit' in key)) return 'machine' in key ? [`machine ${key.machine}`, 'machines', 'placement'] : []
-  const isRunState = ['unit-state', 'order', 'ended', 'machine-text', 'job-runs'].includes(key.kind)
+  const isRunState = ['unit-state', 'order', 'ended', 'machine-text', 'job-runs', 'data-report'].includes(key.kind)
   return isRunState ? [`group ${groupOf(key.unit)}`] : [`group ${groupOf(key.unit)}`, 'placement']
 }
 
@@ -145,9 +145,19 @@ export function createObservation(input: ObservationInput): Observation {
     // The failure on a machine that is passed over says nothing about the text.
     run: (unit, machine) =>
       isPassedOver(view, policy, unit, machine) ? of('placement', undefined) : runOnMachine(view, unit, machine),
-    jobRunSinceMs(unit, machine, isMove) {
-      const timers = Array.from(index.timersOf(unit), (timer) => ofUnit(timer, timer))
-      return of(`machine ${machine}`, ofUnit(unit, jobRunSinceMs(view, unit, machine, timers, wallMs, isMove)))
+    jobRunSinceMs: (unit, machine) =>
+      of(`machine ${machine}`, ofUnit(unit, jobRunSinceMs(view, unit, machine, wallMs))),
+    isAcknowledged(request, machine) {
+      if (ofUnit(request.unit, isAcknowledged(view, request, machine))) return true
+      // An agent that refuses a job has no state of it, and so cannot answer.
+      const unit = view.units.get(request.unit)
+      return unit !== undefined && !view.states.get(unit.name)?.has(machine) && isKeptOff(unit, machine)
+    },
+    // The jobs have the unit's application, which is planned again whenever one of its units changes.
+    jobsNeeding(unit) {
+      const owner = records.owner.get(unit)
+      const jobs = owner === undefined ? [] : [unit, groupOf(unit)].flatMap((name) => [...index.jobsNeeding(name)])
+      return new Set(jobs.filter((job) => records.owner.get(job) === owner))
     },
     isLoaded: (unit) => of('machines', ofUnit(unit, unitStatesOnLiveMachines(view, unit).length > 0)),
     steps: (group) => of(`group ${group}`, records.steps.get(group)),
@@ -156,6 +166,10 @@ export function createObservation(input: ObservationInput): Observation {
       // A new record wakes its application, which has the backup's service too.
       const { job = unit, record } = backupRecordOf(view, unit) ?? {}
       return ofUnit(job, record?.set.unit === unit && isTransferring(record.transfer) ? record.transfer : undefined)
+    },
+    backupPause(unit) {
+      const { job = unit, record } = backupRecordOf(view, unit) ?? {}
+      return ofUnit(job, record?.set.unit === unit ? askedPauseOf(view, job) : undefined)
     },
     request: (unit) => records.stepRequest.get(unit),
     order: (unit, machine) => view.orders.get(unit)?.findLast((order) => order.machine === machine)?.id,

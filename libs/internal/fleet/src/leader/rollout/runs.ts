@@ -1,6 +1,6 @@
 /** Converts a published unit state into the planner's `Run`. Pure. */
 import { isExecuting, reasonMeanings, type UnitFailureReason, type UnitStatus, unitStatusOf } from '@cluster/fleet-api'
-import type { Problem, Run } from '@cluster/rollout'
+import type { Problem, QuiesceRequest, Run } from '@cluster/rollout'
 import { hasEnded } from '@cluster/unit-manager'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import type { UnitState } from '../../registry/codec.ts'
@@ -11,41 +11,23 @@ export function runOnMachine({ states, machines }: ClusterView, unit: string, ma
   return state === undefined || machines.get(machine)?.isStale ? undefined : runOf(state)
 }
 
-/** A timer that elapses within this time may start its job before a stop has reached the agent. */
-const dueWithinMs = 3000
-/**
- * A move takes several writes, and the next leader must finish it whatever has started since. So a timer that elapses
- * within this time, which covers a change of leader, is paused before the move begins.
- */
-const pauseBeforeMoveMs = 60_000
-
-/**
- * See `Observation.jobRunSinceMs`.
- * @param timers the names of the timers that start the unit
- */
-export function jobRunSinceMs(
-  view: ClusterView,
-  unit: string,
-  machine: string,
-  timers: Iterable<string>,
-  wallMs: number,
-  isMove = false,
-) {
+/** See `Observation.jobRunSinceMs`. */
+export function jobRunSinceMs(view: ClusterView, unit: string, machine: string, wallMs: number): number | undefined {
   const run = view.machines.has(machine) ? runOnMachine(view, unit, machine) : undefined
   if (run === undefined) return undefined
-  const record = view.records.jobRuns.get(unit)
-  const active = record?.active.find(({ machineId }) => machineId === machine)
-  const isPaused = record?.pausedOn.includes(machine) === true
-  const dueBeforeMs = wallMs + (isMove && !isPaused ? pauseBeforeMoveMs : dueWithinMs)
-  // A timer stays `running` while a oneshot with `RemainAfterExit=` is active.
-  const isDue = (timer: string): boolean => {
-    const { subState, report } = view.states.get(timer)?.get(machine) ?? {}
-    const hasElapsed = subState === 'running' && view.states.get(unit)?.get(machine)?.activeState !== 'active'
-    // A timer whose pause has just ended is about to start, and may then catch up on a missed run at once.
-    const isResuming = report?.reason?.kind === 'job-runs' && !isPaused
-    return hasElapsed || isResuming || (report?.timer?.nextElapseMs ?? Number.POSITIVE_INFINITY) < dueBeforeMs
-  }
-  return active?.sinceMs ?? (run.isExecuting || [...timers].some(isDue) ? wallMs : undefined)
+  const active = view.records.jobRuns.get(unit)?.active.find(({ machineId }) => machineId === machine)
+  return active?.sinceMs ?? (run.isExecuting ? wallMs : undefined)
+}
+
+/**
+ * See `Observation.isAcknowledged`. An agent can write only its own states, so it answers only for its own machine. The
+ * original fleetd knows no handshake, and its states have no report.
+ */
+export function isAcknowledged(view: ClusterView, { unit, id }: QuiesceRequest, machine: string): boolean {
+  const state = view.states.get(unit)?.get(machine)
+  if (state === undefined || !view.machines.has(machine) || view.machines.get(machine)?.isStale) return false
+  const isPassedOn = view.records.jobRuns.get(unit)?.requests.some((request) => request.id === id) === true
+  return state.report === undefined || (isPassedOn && state.report.quiesced?.includes(id) === true)
 }
 
 /** The run that a state describes. */
@@ -76,9 +58,7 @@ export function runOf(state: UnitState): Run {
     isAlive: !hasEnded(state.activeState) || undefined,
     isStopping: isStopping(state) || undefined,
     isExecuting: isExecuting(state) || undefined,
-    isStartQueued:
-      (job?.result === 'running' && ['start', 'restart'].includes(job.kind) && state.activeState !== 'activating') ||
-      undefined,
+    isSuspended: (reason?.kind === 'job-runs' && reason.about !== undefined) || undefined,
     isRestarting: status.kind === 'restarting' || undefined,
     invocation,
     restarts,
