@@ -227,6 +227,30 @@ it('a backup removes a stale lock, waits for a running job, and leaves a stopped
   await untilSucceeds(cluster, 'm1', 'status=$(fleetctl status || true); ! grep fleet-backup <<< $status')
 })
 
+it('the pause of a backup waits for a migration on another machine', async () => {
+  await writeFiles(cluster, 'm1', {
+    'notes/migrate.service': `[Service]
+Type=oneshot
+ExecStart=/bin/sh -c 'touch /run/migrating; while [ ! -e /run/migrated ]; do sleep 0.2; done'
+[X-Fleet]
+StartAfter=counter.service
+Conflicts=counter.service`,
+  })
+  await sh('fleetctl apply --yes notes/')
+  await untilSucceeds(cluster, 'm3', 'systemctl start --no-block migrate')
+  await untilSucceeds(cluster, 'm3', 'test -e /run/migrating')
+  const invocation = () => onHome('systemctl show -P InvocationID counter')
+  const before = await invocation()
+  await onHome(`systemctl start --no-block ${job}`)
+  await untilSucceeds(cluster, 'm2', `journalctl -u ${job} -n 1 | grep 'allow a pause'`)
+  await untilSucceeds(cluster, 'm1', '(fleetctl status || true) | grep "migrate.service is running on node3"')
+  expect(await invocation()).toBe(before)
+  await sh('touch /run/migrated', 'm3')
+  await onHome(`systemctl start ${job}`)
+  expect(await invocation()).not.toBe(before)
+  await sh('rm notes/migrate.service; fleetctl apply --yes --prune notes/')
+})
+
 describe('a power cut during a restore', () => {
   /** restic restores the directory, which then loses a file, and the task hangs. */
   const restorePartially = () =>

@@ -25,6 +25,24 @@ const runs = async (): Promise<readonly number[]> =>
     ['m1', 'm2'].map(async (name) => Number(await cluster.sh(name, 'touch /var/runs; wc -l < /var/runs'))),
   )
 
+it('an update and a move cut off no run of a timer that elapses at every moment', async () => {
+  // Each run notes its beginning and its end, and the next one begins 50 ms later.
+  const write = (version: number): string => `mkdir -p busy
+    printf '[Service]\\nExecStart=/bin/sleep 100${version}\\n[X-Fleet]\\nMinReadySec=1\\n' > busy/db.service
+    printf '[Unit]\\nRequires=db.service\\nAfter=db.service\\nStartLimitIntervalSec=0\\n[Service]\\nType=oneshot\\nExecStart=/bin/sh -c "echo >> /var/begun; sleep 0.3; echo >> /var/ended"\\n[X-Fleet]\\nMachineOf=db.service\\n' > busy/tick.service
+    printf '[Timer]\\nOnActiveSec=50ms\\nOnUnitInactiveSec=50ms\\nAccuracySec=1ms\\n' > busy/tick.timer`
+  const count = (file: string): Promise<readonly number[]> =>
+    Promise.all(['m1', 'm2'].map(async (name) => Number(await cluster.sh(name, `touch ${file}; wc -l < ${file}`))))
+  await sh('fleetctl cordon node1')
+  for (const version of [1, 2, 3]) await sh(`${write(version)}; fleetctl apply --yes busy/; sleep 1`)
+  await sh('fleetctl uncordon node1; fleetctl drain --yes node2; fleetctl uncordon node2')
+  await until(() => count('/var/ended'), { what: 'runs on both machines', is: (counts) => !counts.includes(0) })
+  await sh('rm busy/tick.*; fleetctl apply --yes --prune busy/')
+  expect(await count('/var/ended')).toEqual(await count('/var/begun'))
+  expect(await sh('fleetctl events --since 1h')).not.toContain('interrupted')
+  await sh('fleetctl destroy --yes busy/')
+})
+
 it('a timer runs once for each of its times: when it moves back, and when its time falls into a failover', async () => {
   const start = Math.ceil(Date.now() / 1000) + 30
   const times = [start, start + 35, start + 85, start + 86_400].map((seconds) => new Date(seconds * 1000))
