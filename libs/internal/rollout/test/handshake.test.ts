@@ -50,6 +50,14 @@ it.each([
   },
 )
 
+it('a step keeps its request until its instance has passed', () => {
+  const { commit, pass, steps } = withReport()
+  commit([db('v2'), report])
+  expect(pass(2)).toEqual(['start db v2'])
+  pass(1)
+  expect(steps.get('db.service')).toMatchObject({ steps: [{ kind: 'update' }], quiesce: [{ unit: 'report.service' }] })
+})
+
 it('a forced update asks nobody', () => {
   const { commit, pass, working } = withReport()
   working.add('report.service')

@@ -115,8 +115,8 @@ export const guideBugs: readonly PlantedBug[] = [
     about: 'the next machine reboots as soon as the units are ready',
     promise: ['docs/reboots.md', 'have been ready again for `MinReadySec=`'],
     file: 'libs/internal/rollout/src/reboot/machine-units.ts',
-    find: 'instance.hasPassed ||',
-    replace: "instance.availability === 'ready' ||",
+    find: 'if (!hasYetToPass(instance)) return []',
+    replace: "if (!hasYetToPass(instance) || instance.availability === 'ready') return []",
     test: ['libs/internal/fleet/test/reboots.test.ts', 'a machine keeps its slot until'],
   },
   {

@@ -129,7 +129,7 @@ export const operatorBugs: readonly PlantedBug[] = [
     find: 'if (!needsHandshake(candidate)) return []',
     replace: 'return []',
     promise: ['docs/jobs.md', 'A running oneshot runs to its end'],
-    test: ['tools/simulate/test/operator.test.ts', 'the script work.job-moved.txt'],
+    test: ['libs/internal/rollout/test/handshake.test.ts', 'waits for the acknowledgement of an idle job'],
   },
   {
     name: 'timer-runs-into-move',
@@ -142,12 +142,12 @@ export const operatorBugs: readonly PlantedBug[] = [
   },
   {
     name: 'stored-step-ends-job',
-    about: 'the next leader carries out a stored update, although a job has begun since',
+    about: 'the timers start again while a stored step has yet to stop its instance',
     file: 'libs/internal/rollout/src/planner/plan-group.ts',
     find: 'requestsOfStep(inProgress(instance, step), before?.quiesce)',
     replace: '[]',
     promise: ['docs/jobs.md', 'A running oneshot runs to its end'],
-    test: ['tools/simulate/test/operator.test.ts', 'a job outlives a crash of the leader in an update'],
+    test: ['libs/internal/rollout/test/handshake.test.ts', 'a step keeps its request'],
   },
   {
     name: 'backup-pause-without-step',
