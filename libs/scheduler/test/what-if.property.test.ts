@@ -30,7 +30,7 @@ it('a dry run predicts the result of applying the changes', () => {
       const state = applyTasks(start, first.tasks)
       const changed = list.reduce(applyChange, state)
       const done = planCluster(changed, policy)
-      const answer = whatIf(start, list, policy)
+      const answer = createPlanner(start, policy).attempt(list)
       expect(answer.tasks).toEqual(done.tasks)
       expect(answer.newlyUnplaced).toEqual(done.unplaced.filter((name) => !first.unplaced.includes(name)))
       expect(answer.noLongerUnplaced).toEqual(first.unplaced.filter((name) => !done.unplaced.includes(name)))

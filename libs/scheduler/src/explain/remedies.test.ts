@@ -3,7 +3,7 @@ import type { Machine, Unit } from '../model.ts'
 import { createPlanner } from '../planner.ts'
 import { defaultPolicy } from '../policy.ts'
 import type { PlacementVerdict } from '../rules/verdict.ts'
-import { type UnitFromTextOptions, unitFromText } from '../unit-from.ts'
+import { type UnitFromTextOptions, unitFromData, unitFromText } from '../unit-from.ts'
 import { findRemedies, remedyText } from './remedies.ts'
 import { createDecidingLineFinder, renderDecidingLine } from './rule-line.ts'
 
@@ -122,4 +122,26 @@ it('does not offer to relabel the architecture of a machine', () => {
   expect(remedies([unit('a.service', 'MachineMetadata=fleet.arch=arm64')], 'a.service')).toEqual([
     'one more machine with fleet.arch=arm64',
   ])
+})
+
+it.each([
+  ['CPU=900%', { cpu: 400 }, 'CPU=400%', '500% of CPU'],
+  ['CPU=900%', { cpu: 399.5 }, 'CPU=399%', '500.5% of CPU'],
+  ['Memory=2G', { memory: 2 ** 30 + 5 }, 'Memory=1024M', '1024 MB of memory'],
+  ['Memory=1M', { memory: 4096 }, 'Memory=4096', '1044480 bytes of memory'],
+  ['Resource=gpu=4', { gpu: 2.5 }, 'Resource=gpu=2', '1.5 gpu'],
+])('the line that is suggested for %s on %j parses, and places the unit', (given, capacity, line, missing) => {
+  const plan = (xFleet: string) =>
+    createPlanner({ machines: [{ id: 'm', capacity }], units: [unit('a.service', xFleet)] })
+  const texts = findRemedies(plan(given), 'a.service').map(remedyText)
+  expect(texts.slice(0, 2)).toEqual([`lower the needs of a.service to ${line}`, `add ${missing} to m`])
+  expect(plan(line).unplaced()).toEqual([])
+})
+
+it('suggests no line for an amount that a unit file cannot express', () => {
+  const state = {
+    machines: [{ id: 'm', capacity: { gpu: 0.5 } }],
+    units: [unitFromData('a', { needs: { gpu: 0.75 } })],
+  }
+  expect(findRemedies(state, 'a').map(remedyText)).toContain('lower the needs of a to 0.5 gpu')
 })

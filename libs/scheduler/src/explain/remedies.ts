@@ -14,7 +14,7 @@ import { architectureKey } from '../rules/metadata.ts'
 import { amountTexts, freeAmount, isKnownCapacity, missingAmount, type Shortage } from '../rules/resources.ts'
 import { groupNameOf } from '../rules/spread.ts'
 import type { PlacementVerdict } from '../rules/verdict.ts'
-import { amountsBeyond, findLargestFit, findRequiredCapacities, needLine, withWaitingFollowers } from './sizing.ts'
+import { amountsBeyond, findLargestFit, findRequiredCapacities, needLines, withWaitingFollowers } from './sizing.ts'
 
 /** A suggested action. `remedyText` renders it. */
 export type RemedyAction =
@@ -34,7 +34,7 @@ export type RemedyAction =
   | { readonly kind: 'drop-machine-id'; readonly unit: string; readonly required: string }
   /** Gives `unit` another port in place of its fixed `port`. */
   | { readonly kind: 'change-port'; readonly unit: string; readonly port: string }
-  /** Lowers some needs of `unit` to the largest amounts that fit. `lines` say so in `[X-Fleet]`. */
+  /** Lowers some needs of `unit` to the largest amounts that fit. `lines` say so in `[X-Fleet]`, if it can express them. */
   | { readonly kind: 'lower-needs'; readonly unit: string; readonly needs: Amounts; readonly lines: readonly string[] }
   /** Raises some amounts of the machine by `added`, to `capacity`. */
   | { readonly kind: 'add-capacity'; readonly machine: string; readonly added: Amounts; readonly capacity: Amounts }
@@ -148,7 +148,7 @@ export function remedyText(repair: RemedyAction): string {
     case 'change-port':
       return `give ${repair.unit} another port than ${repair.port}, such as Port=auto`
     case 'lower-needs':
-      return `lower the needs of ${repair.unit} to ${repair.lines.join(' and ')}`
+      return `lower the needs of ${repair.unit} to ${(repair.lines.length > 0 ? repair.lines : amountTexts(repair.needs)).join(' and ')}`
     case 'add-capacity':
       return `add ${amountTexts(repair.added).join(' and ')} to ${repair.machine}`
     case 'add-machine': {
@@ -240,7 +240,7 @@ function ideasForShortage(unit: Unit, together: readonly Unit[], all: readonly O
   const smaller = withRoom.slice(0, 1).map(({ shortages }): Idea => {
     const needs = findLargestFit(shortages, together.slice(1))
     const change = { kind: 'put-unit', unit: { ...unit, needs: { ...unit.needs, ...needs } } } as const
-    return { kind: 'lower-needs', unit: unit.name, needs, lines: Object.entries(needs).map(needLine), size: 1, change }
+    return { kind: 'lower-needs', unit: unit.name, needs, lines: needLines(needs), size: 1, change }
   })
   const larger = short
     .slice(0, 1)

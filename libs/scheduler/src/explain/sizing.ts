@@ -1,6 +1,8 @@
 /** Finds the numbers for remedies: how large a machine would have to be, and how small a unit. */
 import { SetMultimap } from '@cluster/prelude'
+import { readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import type { Amounts, Machine, Unit } from '../model.ts'
+import { readPlacementSettings } from '../placement-settings.ts'
 import type { Planner } from '../planner.ts'
 import { addAmounts, amountOf, freeAmount, hardNeeds, megabyte, type Shortage, sumNeeds } from '../rules/resources.ts'
 
@@ -56,10 +58,12 @@ export const amountsBeyond = (required: Amounts, capacity: Amounts | undefined):
 export function findLargestFit(shortages: readonly Shortage[], followers: readonly Unit[]): Amounts {
   const reserved = sumNeeds(followers)
   return Object.fromEntries(
-    shortages.map(({ resource, capacity, allocated }) => {
+    shortages.map(({ resource, needed, capacity, allocated }) => {
       const free = freeAmount(capacity, allocated)
       const beside = freeAmount(free, amountOf(reserved, resource) ?? 0)
-      return [resource, toWholeMegabytes(resource, beside > 0 ? beside : free, Math.floor)]
+      const fit = toWholeMegabytes(resource, beside > 0 ? beside : free, Math.floor)
+      // A unit file has only whole amounts.
+      return [resource, Number.isInteger(needed) && fit > 1 ? Math.floor(fit) : fit]
     }),
   )
 }
@@ -67,8 +71,15 @@ export function findLargestFit(shortages: readonly Shortage[], followers: readon
 const toWholeMegabytes = (resource: string, amount: number, round: (amount: number) => number): number =>
   resource === 'memory' && amount > megabyte ? round(amount / megabyte) * megabyte : amount
 
-/** The line of `[X-Fleet]` that asks for an amount. */
-export function needLine([resource, amount]: readonly [string, number]): string {
+/** The lines of `[X-Fleet]` that ask for these amounts. Empty if a unit file cannot express one, such as half a GPU. */
+export function needLines(needs: Amounts): readonly string[] {
+  const lines = Object.entries(needs).map(needLine)
+  const read = readPlacementSettings('any.service', readOptionsOrEmpty(['[X-Fleet]', ...lines, ''].join('\n')))
+  return Object.entries(needs).every(([resource, amount]) => amountOf(read?.needs, resource) === amount) ? lines : []
+}
+
+function needLine([resource, amount]: readonly [string, number]): string {
+  if (resource === 'cpu') return `CPU=${amount}%`
   if (resource !== 'memory') return `Resource=${resource}=${amount}`
   return `Memory=${amount % megabyte === 0 ? `${amount / megabyte}M` : amount}`
 }

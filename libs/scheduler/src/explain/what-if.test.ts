@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { createPlanner } from '../planner.ts'
 import { unitFromData } from '../unit-from.ts'
-import { explainUnplaced, findWorstMachineLoss, machineLossChanges } from './what-if.ts'
+import { explainUnplaced, findWorstMachineLoss, machineLossChanges, whatIf } from './what-if.ts'
 
 const machines = ['a', 'b'].map((zone) => ({ id: `m-${zone}`, metadata: { zone } }))
 const planner = createPlanner({
@@ -49,4 +49,29 @@ it('simulates the loss of each zone, or of each pair, from a state', () => {
   expect(findWorstMachineLoss(state)).toMatchObject({ total: 3, failing: 0 })
   expect(findWorstMachineLoss(state, { count: 2 })).toMatchObject({ total: 3, failing: 1 })
   expect(findWorstMachineLoss(state, { per: 'zone' })).toMatchObject({ total: 2, worst: { machines: ['m-a', 'm-c'] } })
+})
+
+it.each([
+  [{ kind: 'remove-machine', machine: 'typo' }, 'no machine “typo”'],
+  [{ kind: 'remove-unit', unit: 'web' }, 'no unit “web”'],
+] as const)('a prediction refuses %j, whose target is unknown', (change, message) => {
+  const refusal = expect.objectContaining({
+    code: 'scheduler/invalid-option',
+    message: expect.stringContaining(message),
+  })
+  expect(() => whatIf(planner.state(), [change])).toThrow(refusal)
+  expect(() => explainUnplaced(planner, [change])).toThrow(refusal)
+  expect(planner.attempt([change]).tasks).toEqual([])
+})
+
+it('a prediction may remove what an earlier change adds, and a lost machine that still has a unit', () => {
+  const state = { machines, units: [unitFromData('job', {}, { machine: 'lost' })] }
+  const changes = [
+    { kind: 'put-machine', machine: { id: 'new' } },
+    { kind: 'put-unit', unit: unitFromData('other') },
+    { kind: 'remove-unit', unit: 'other' },
+    { kind: 'remove-machine', machine: 'new' },
+    { kind: 'remove-machine', machine: 'lost' },
+  ] as const
+  expect(whatIf(state, changes).newlyUnplaced).toEqual([])
 })

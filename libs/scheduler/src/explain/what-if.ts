@@ -14,13 +14,35 @@ import type { ExplainOptions, Explanation } from './explanation.ts'
 /**
  * Predicts the effect of changes. The state is planned first, so the result shows only what the changes cause. For
  * several questions about one state, `createPlanner(state).attempt` avoids planning it again.
- * @throws SchedulerError as `createPlanner` does
+ * @throws SchedulerError `scheduler/invalid-option` for the removal of an unknown machine or unit; and as `createPlanner` does
  */
-export const whatIf = <UnitData = unknown, MachineData = unknown>(
+export function whatIf<UnitData = unknown, MachineData = unknown>(
   state: ClusterInput<UnitData, MachineData>,
   changes: readonly ChangeInput<UnitData, MachineData>[],
   options?: Policy | PlannerOptions<UnitData, MachineData>,
-): DryRun => createPlanner(state, options).attempt(changes)
+): DryRun {
+  const planner = createPlanner(state, options)
+  const checked = readChanges(changes)
+  refuseUnknownRemovals(state, checked)
+  return planner.attempt(checked as readonly ClusterChange<UnitData, MachineData>[])
+}
+
+/** A planner ignores the removal of what it does not have. As a prediction, that would make a misspelt name look safe. */
+function refuseUnknownRemovals(state: ClusterInput, changes: readonly ClusterChange[]): void {
+  // A machine that a unit is still assigned to may be missing from the state, and its removal then confirms the loss.
+  const machines = new Set([...state.machines.map(({ id }) => id), ...state.units.map(({ machine }) => machine)])
+  const units = new Set(state.units.map(({ name }) => name))
+  const unknown = (what: string, name: string, hint: string) =>
+    new SchedulerError('scheduler/invalid-option', `there is no ${what} “${name}” to remove`, { hint })
+  for (const change of changes) {
+    if (change.kind === 'put-machine') machines.add(change.machine.id)
+    else if (change.kind === 'put-unit') units.add(change.unit.name)
+    else if (change.kind === 'remove-unit' && !units.has(change.unit))
+      throw unknown('unit', change.unit, 'give the full name of one of state.units')
+    else if (change.kind === 'remove-machine' && !machines.has(change.machine))
+      throw unknown('machine', change.machine, 'give the id of one of state.machines')
+  }
+}
 
 /**
  * Explains every unit that is unplaced after the changes, in queue order, including those that were unplaced before. It
@@ -34,6 +56,7 @@ export function explainUnplaced(
 ): readonly Explanation[] {
   check.argument('options', options, argumentRules.object)
   const [planner, checked] = [plannerOf(cluster), readChanges(changes)]
+  if (checked.length > 0) refuseUnknownRemovals(planner.state(), checked)
   const after = checked.length === 0 ? planner : plannerAfterChanges(planner, checked)
   return after.unplaced().map((unit) => explain(after, unit, options))
 }

@@ -86,9 +86,11 @@ export const findExcesses = (
 export const missingAmount = ({ needed, allocated, capacity }: Shortage): number =>
   addAmounts(needed, -freeAmount(capacity, allocated))
 
-/** Renders what is missing: `210 MB short of memory`, `1 gpu short`. */
-export const shortText = (resource: string, missing: number): string =>
-  resource === 'memory' ? `${sizeText(missing, Math.ceil)} short of memory` : `${missing} ${resource} short`
+/** Renders what is missing: `210 MB short of memory`, `50% short of CPU`, `1 gpu short`. */
+export const shortText = (resource: string, missing: number): string => {
+  const [amount, noun] = [quantityText(resource, missing, Math.ceil), nouns.get(resource)]
+  return noun === undefined ? `${amount} ${resource} short` : `${amount} short of ${noun}`
+}
 
 /** Renders a shortage as a clause: `210 MB short of memory: it needs 512 MB, and 302 MB of 1 GB are free`. */
 export function shortageText(shortage: Shortage): string {
@@ -98,16 +100,28 @@ export function shortageText(shortage: Shortage): string {
     return `it needs ${sizeText(needed, Math.ceil)} of memory, but the machine declares none`
   }
   if (!capacity) return `${short}: the machine has none`
-  const text = (amount: number, round: Rounding) => (resource === 'memory' ? sizeText(amount, round) : `${amount}`)
+  const text = (amount: number, round: Rounding) => quantityText(resource, amount, round)
   const free = text(Math.max(0, freeAmount(capacity, allocated)), Math.floor)
   return `${short}: it needs ${text(needed, Math.ceil)}, and ${free} of ${text(capacity, Math.floor)} are free`
 }
 
-/** Renders amounts, rounded up: `512 MB of memory`, `2 gpu`. */
+/** Renders amounts, rounded up: `512 MB of memory`, `150% of CPU`, `2 gpu`. */
 export const amountTexts = (amounts: Amounts | undefined): readonly string[] =>
-  hardNeeds(amounts, []).map(({ resource, amount }) =>
-    resource === 'memory' ? `${sizeText(amount, Math.ceil)} of memory` : `${amount} ${resource}`,
-  )
+  hardNeeds(amounts, []).map(({ resource, amount }) => {
+    const noun = nouns.get(resource)
+    return `${quantityText(resource, amount, Math.ceil)} ${noun === undefined ? resource : `of ${noun}`}`
+  })
+
+/** The resources whose amounts have a unit of measurement. */
+const nouns = new Map([
+  ['memory', 'memory'],
+  ['cpu', 'CPU'],
+])
+
+function quantityText(resource: string, amount: number, round: Rounding): string {
+  if (resource === 'memory') return sizeText(amount, round)
+  return resource === 'cpu' ? `${amount}%` : `${amount}`
+}
 
 type Rounding = (amount: number) => number
 
