@@ -3,7 +3,7 @@
 import type { FleetConfig } from '@cluster/fleet'
 import { defaultLargeFileQuotaBytes, importWhatIf } from '@cluster/fleet'
 import type { FleetClient } from '@cluster/fleet-api'
-import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api'
+import { createFleetClient, createInProcessTransport, FleetApiError } from '@cluster/fleet-api'
 import { createHandle, type Handle, waitForPendingYields } from '@cluster/prelude'
 import { TestingError } from './errors.ts'
 import type { FakeSnapshot } from './fakes/fake-backups.ts'
@@ -115,7 +115,10 @@ export async function createTestCluster({
   const transport = createInProcessTransport((request) => {
     const running = machines.filter((one) => one.isRunning())
     const serving = running.find((one) => !partitioned.has(one)) ?? running[0]
-    if (serving === undefined) throw new Error('no machine of the test cluster is running')
+    if (serving === undefined)
+      throw new FleetApiError('fleet-api/unreachable', 'no machine of the test cluster is running', {
+        hint: 'power one on, unless the cluster was closed',
+      })
     return serving.fleet().api(request)
   })
   const observe = (): string =>

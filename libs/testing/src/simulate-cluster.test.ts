@@ -53,3 +53,22 @@ it('every public function names a wrong argument', async () => {
       message: expect.stringContaining(name),
     })
 })
+
+it('operations are unavailable while no machine runs, and after the cluster is closed', async () => {
+  await using cluster = await simulateCluster({ machines: 1 })
+  await cluster.powerOff('m1')
+  await expect(cluster.ops.listUnits()).rejects.toMatchObject({ code: 'fleet-ops/unavailable' })
+  await cluster.powerOn('m1')
+  await cluster.settle()
+  expect(await cluster.ops.listUnits()).toEqual([])
+  await cluster.close()
+  await expect(cluster.ops.listUnits()).rejects.toMatchObject({ code: 'fleet-ops/unavailable' })
+})
+
+it('closing the operations leaves the units running', async () => {
+  await using cluster = await simulateCluster({ machines: 1 })
+  await cluster.ops.start('web', web)
+  await cluster.ops.close()
+  expect(cluster.runsOn('web.service')).toEqual(['m1'])
+  await expect(cluster.powerOff('zz')).rejects.toThrow('machine has an invalid value, expected an ID or one of m1')
+})

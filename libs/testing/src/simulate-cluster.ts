@@ -38,8 +38,11 @@ export type SimulateClusterOptions = {
  * as `web@1.service`. Methods throw a `TestingError`. Close the cluster to stop its daemons.
  */
 export type SimulatedCluster = Handle & {
-  /** The operations of `@cluster/fleet-ops`. A call advances virtual time until it has ended; a `follow…` stream does not. */
-  readonly ops: FleetOps
+  /**
+   * The operations of `@cluster/fleet-ops`. A call advances virtual time until it has ended; a `follow…` stream does not.
+   * While no machine runs, calls fail with `fleet-ops/unavailable`. As with a real cluster, `ops.close()` stops no machine.
+   */
+  readonly ops: FleetOps & Handle
   /** The virtual time, in milliseconds since the Unix epoch. It begins on 2020-01-01. */
   readonly nowMs: () => number
   /** Lets this many milliseconds pass. */
@@ -98,7 +101,11 @@ export async function simulateCluster(options: SimulateClusterOptions = {}): Pro
     return indexes
   }
   return {
-    ops: inVirtualTime(createFleetOps(cluster.client, { clock: cluster.clock, openDirectory }), cluster),
+    ops: {
+      ...inVirtualTime(createFleetOps(cluster.client, { clock: cluster.clock, openDirectory }), cluster),
+      // The client is in this process, and has no connection to end.
+      ...createHandle(() => undefined),
+    },
     nowMs: cluster.clock.nowMs,
     async advance(ms) {
       checkArgument.argument('ms', ms, timeRule)
@@ -143,6 +150,7 @@ const linkMs = 2000
 const stepMs = 1000
 
 const unitName = {
+  ...is.string,
   expected: 'a full name such as "web@1.service"',
   test: (value: unknown) => typeof value === 'string' && /.\.[a-z]+$/.test(value),
 }
