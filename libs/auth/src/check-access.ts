@@ -51,6 +51,7 @@ const recordRule: ArgumentRule = {
 // etcd takes any other `*` literally. Its author has meant a wildcard, so it is refused here.
 const patternsRule = is.optional(
   is.arrayOf({
+    ...is.string,
     expected: 'a key, or a prefix followed by one *',
     test: (value) => typeof value === 'string' && !value.slice(0, -1).includes('*'),
   }),

@@ -7,7 +7,7 @@ const cases: [keyof typeof auth, string, ...unknown[]][] = [
   ['checkAccess', 'roles', new Map(), request],
   ['checkAccess', 'roles.reader', { reader: ['/*'] }, request],
   ['checkAccess', 'roles.reader.read', { reader: { read: '/*' } }, request],
-  ['checkAccess', 'roles.reader.read', { reader: { read: ['/apps/*/config'] } }, request],
+  ['checkAccess', 'roles.reader.read[0]', { reader: { read: ['/apps/*/config'] } }, request],
   ['checkAccess', 'request', {}, 'reader'],
   ['checkAccess', 'request.roles', {}, { ...request, roles: ['reader'] }],
   ['checkAccess', 'request.key', {}, { ...request, key: undefined }],

@@ -20,6 +20,7 @@ const optionsOf =
     check.options(name, value, Object.fromEntries(Object.entries(rules).map(([key, rule]) => [key, is.optional(rule)])))
 
 const matching = (expected: string, pattern: RegExp): ArgumentRule => ({
+  ...is.string,
   expected,
   test: (value) => typeof value === 'string' && pattern.test(value),
 })
@@ -31,6 +32,7 @@ const numberFromZero = (expected: string, max = Infinity): ArgumentRule => ({
 
 /** A plain object, which a Map or a promise is not. */
 const recordOf = (expected: string, test: (key: string, value: unknown) => boolean): ArgumentRule => ({
+  ...is.object,
   expected,
   test: (value) =>
     Object.prototype.toString.call(value) === '[object Object]' &&
@@ -41,6 +43,7 @@ const text = is.string
 const name = matching('a string that is not empty', /./s)
 const names = is.arrayOf(name)
 const oneOrMore: ArgumentRule = {
+  ...is.either(name, names),
   expected: 'a string or an array of strings, neither empty',
   test: (value) => name.test(value) || (Array.isArray(value) && value.length > 0 && names.test(value)),
 }

@@ -11,7 +11,7 @@ it.each<[string, unknown]>([
   ['options', url],
   ['options.endpoints', { endpoint: url }],
   ['options.endpoints', { endpoints: url }],
-  ['options.endpoints', { endpoints: [undefined] }],
+  ['options.endpoints[0]', { endpoints: [undefined] }],
   ['options.tls', { endpoints: [url], tls: true }],
   ['options.requestTimeoutMs', { endpoints: [url], requestTimeoutMs: '5s' }],
 ])('connectEtcd names %s in %j', async (name, options) => {

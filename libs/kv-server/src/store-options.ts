@@ -67,13 +67,15 @@ const address = is.having("an address, such as { kind: 'tcp', host: '127.0.0.1',
 const credentials = is.having('{ key, cert, ca }', 'key', 'cert')
 
 const rules: Readonly<Record<keyof OpenStoreOptions, ArgumentRule>> = {
-  dir: { expected: 'the path of a directory', test: (value) => is.string.test(value) && value !== '' },
+  dir: { ...is.string, expected: 'the path of a directory', test: (value) => is.string.test(value) && value !== '' },
   id: is.optional(is.string),
   members: is.optional({
+    ...is.object,
     expected: "the URL of each member by its ID, such as { a: 'http://127.0.0.1:7380' }",
     test: (value) => is.object.test(value) && Object.values(Object(value)).every(is.string.test),
   }),
   joins: is.optional({
+    ...is.string,
     expected: 'the status.clusterId of a running member',
     test: (value) => typeof value === 'string' && /^[\da-f]{1,16}$/.test(value),
   }),

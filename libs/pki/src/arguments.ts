@@ -13,6 +13,7 @@ const subject: ArgumentRule = {
     typeof value === 'string' ||
     (Array.isArray(value) &&
       value.every((pair) => Array.isArray(pair) && isAttributeType(pair[0]) && typeof pair[1] === 'string')),
+  diagnose: (value) => (Array.isArray(value) ? 'has an invalid pair' : undefined),
 }
 const key: ArgumentRule = {
   expected: 'the result of createKey or readKey',
@@ -21,6 +22,7 @@ const key: ArgumentRule = {
 const privateKey: ArgumentRule = {
   expected: 'a private key, from createKey or readKey',
   test: (value) => value instanceof KeyObject && value.type === 'private',
+  diagnose: (value) => (value instanceof KeyObject ? `is a ${value.type} key` : undefined),
 }
 const date = is.optional({ expected: 'a valid Date', test: (value) => value instanceof Date && !Number.isNaN(+value) })
 const lifetimeMs = is.optional({
@@ -42,6 +44,7 @@ export const rules = {
   names: is.arrayOf(is.string),
   passphrase: is.optional(is.either(is.string, is.bytes)),
   role: is.optional({
+    ...is.string,
     expected: 'a name of 1 to 200 printable ASCII characters',
     test: (value) => typeof value === 'string' && /^[ -~]{1,200}$/.test(value),
   }),

@@ -105,6 +105,7 @@ const iterable = {
 /** OpenSSL prints serial numbers in upper case, and some of its commands with colons. */
 const isSerial = (value: unknown): value is string => typeof value === 'string' && /^[0-9a-f][0-9a-f:]*$/i.test(value)
 const pemRule = {
+  ...is.string,
   expected: 'a certificate, or its serial number in hex',
   test: (value: unknown) => typeof value === 'string' && value.includes('-----BEGIN'),
 }

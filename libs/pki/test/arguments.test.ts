@@ -31,7 +31,7 @@ const cases: [keyof typeof pki, string, ...unknown[]][] = [
   ['readRevocationLists', 'data', {}],
   ['readCertificate', 'data', certificate],
   ['check', 'certificate', certificate.pem, { authorities: [certificate] }],
-  ['check', 'options.authorities', certificate, { authorities: [authority] }],
+  ['check', 'options.authorities[0]', certificate, { authorities: [authority] }],
   ['createKey', 'type', 'rsa'],
   ['readKey', 'pem', key],
   ['renderKey', 'key', certificate.publicKey],

@@ -58,6 +58,7 @@ export function allocateSubnets(
 }
 
 const subnetsByName = {
+  ...is.object,
   expected: 'an earlier result: an object with a subnet for each name',
   test: (value: unknown) =>
     is.object.test(value) && !(value instanceof Map) && Object.values(Object(value)).every(is.string.test),

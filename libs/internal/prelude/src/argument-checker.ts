@@ -4,18 +4,40 @@
  */
 
 /** What an argument must be. `expected` completes the sentence "… is a number, expected …". */
-export type ArgumentRule = { readonly expected: string; readonly test: (value: unknown) => boolean }
+export type ArgumentRule = {
+  readonly expected: string
+  readonly test: (value: unknown) => boolean
+  /**
+   * Says what is wrong with a refused value that has the right type. Without a result, the message names the type. A rule
+   * for some strings or objects gets this by spreading `argumentRules.string` or `argumentRules.object`.
+   */
+  readonly diagnose?: ((value: unknown) => Fault | undefined) | undefined
+}
+
+/** What is wrong: a predicate such as "is empty", or an item that breaks a rule of its own. */
+type Fault = string | { readonly index: number; readonly item: unknown; readonly rule: ArgumentRule }
 
 type Rules = Readonly<Record<string, ArgumentRule>>
 
 const isObject = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
+const diagnoseString = (value: unknown): Fault | undefined => {
+  if (typeof value !== 'string') return undefined
+  return value === '' ? 'is empty' : 'has an invalid value'
+}
+
+const isPlainObject = (value: unknown): value is object => Object.prototype.toString.call(value) === '[object Object]'
+
 /** The rules that libraries share, and the functions that combine rules. */
 export const argumentRules = {
-  string: { expected: 'a string', test: (value) => typeof value === 'string' },
+  string: { expected: 'a string', test: (value) => typeof value === 'string', diagnose: diagnoseString },
   function: { expected: 'a function', test: (value) => typeof value === 'function' },
-  object: { expected: 'an object', test: isObject },
+  object: {
+    expected: 'an object',
+    test: isObject,
+    diagnose: (value) => (isPlainObject(value) ? 'has an invalid member' : undefined),
+  },
   bytes: { expected: 'a Uint8Array', test: (value) => ArrayBuffer.isView(value) },
   positive: { expected: 'a number above 0', test: (value) => typeof value === 'number' && value > 0 },
   signal: { expected: 'an AbortSignal', test: (value) => isObject(value) && 'aborted' in value },
@@ -26,22 +48,31 @@ export const argumentRules = {
   oneOf: (values: readonly string[]): ArgumentRule => ({
     expected: `one of ${values.join(', ')}`,
     test: (value) => values.some((one) => one === value),
+    diagnose: diagnoseString,
   }),
   /** An object that has these members. */
   having: (expected: string, ...members: readonly string[]): ArgumentRule => ({
     expected,
     test: (value) => isObject(value) && members.every((member) => Reflect.get(value, member) !== undefined),
+    diagnose: (value) =>
+      isPlainObject(value) ? `has no ${members.find((member) => Reflect.get(value, member) === undefined)}` : undefined,
   }),
-  arrayOf: ({ expected, test }: ArgumentRule): ArgumentRule => ({
-    expected: `an array, each item ${expected}`,
-    test: (value) => Array.isArray(value) && value.every(test),
+  arrayOf: (rule: ArgumentRule): ArgumentRule => ({
+    expected: `an array, each item ${rule.expected}`,
+    test: (value) => Array.isArray(value) && value.every(rule.test),
+    diagnose: (value) => {
+      if (!Array.isArray(value)) return undefined
+      const index = value.findIndex((item) => !rule.test(item))
+      return index === -1 ? `has ${value.length} items` : { index, item: value[index], rule }
+    },
   }),
   either: (one: ArgumentRule, other: ArgumentRule): ArgumentRule => ({
     expected: `${one.expected} or ${other.expected}`,
     test: (value) => one.test(value) || other.test(value),
+    diagnose: (value) => one.diagnose?.(value) ?? other.diagnose?.(value),
   }),
-  optional: ({ expected, test }: ArgumentRule): ArgumentRule => ({
-    expected,
+  optional: ({ test, ...rule }: ArgumentRule): ArgumentRule => ({
+    ...rule,
     test: (value) => value === undefined || test(value),
   }),
 } as const satisfies Record<string, ArgumentRule | ((...parameters: never[]) => ArgumentRule)>
@@ -57,8 +88,11 @@ export type ArgumentChecker = {
 
 /** Creates the checker of a library. `toError` makes the library's coded error from a message. */
 export function createArgumentChecker(toError: (message: string) => Error): ArgumentChecker {
-  const argument: ArgumentChecker['argument'] = (name, value, { expected, test }) => {
-    if (!test(value)) throw toError(`${name} is ${describeValue(value)}, expected ${expected}`)
+  const argument: ArgumentChecker['argument'] = (name, value, { expected, test, diagnose }) => {
+    if (test(value)) return
+    const fault = diagnose?.(value) ?? `is ${describeValue(value)}`
+    if (typeof fault === 'string') throw toError(`${name} ${fault}, expected ${expected}`)
+    argument(`${name}[${fault.index}]`, fault.item, fault.rule)
   }
   const members: ArgumentChecker['members'] = (name, value, rules) => {
     if (!isObject(value) || value instanceof Promise)

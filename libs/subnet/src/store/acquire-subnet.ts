@@ -81,11 +81,13 @@ const acquireRules = {
   network: is.optional(is.string),
   subnetLength: is.optional(is.integer(1, 32)),
   publicIp: {
+    ...is.string,
     expected: "this host's IPv4 address, such as 192.0.2.7, and no loopback address",
     test: (value: unknown) => typeof value === 'string' && isUnicastHostAddress(parseIp4(value) ?? unsetIp4),
   },
   ttlSeconds: is.optional(is.integer(1, 1_000_000_000)),
   backendType: is.optional({
+    ...is.string,
     expected: 'a name such as host-gw',
     test: (value) => typeof value === 'string' && /^[\w.-]{0,64}$/.test(value),
   }),
