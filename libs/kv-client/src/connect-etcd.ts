@@ -1,7 +1,7 @@
 /** Connects to an etcd, and detects whether to use its v2 or its v3 API. */
 
 import { type Kv, KvError } from '@cluster/kv'
-import { argumentChecker, portRules, validateAbortSignal } from '@cluster/kv/internal'
+import { argumentChecker, closedError, portRules, validateAbortSignal } from '@cluster/kv/internal'
 import {
   createHandle,
   describeError,
@@ -101,7 +101,7 @@ export function connectEtcd(settings: ConnectEtcdOptions): EtcdStore & EtcdMembe
     }
     // Load gRPC and protobufjs only if they are needed.
     const { connectEtcd3 } = await import('./v3/connect.ts')
-    if (closing.signal.aborted) throw new KvError('kv/aborted', 'the store was closed')
+    if (closing.signal.aborted) throw closedError()
     v3 ??= connectEtcd3(options)
     if (api === 'v3' || (await hasApi(v3))) return use(v3, newApi)
     const hint = 'check that the endpoints are client addresses of an etcd or a kvd'
@@ -116,6 +116,7 @@ export function connectEtcd(settings: ConnectEtcdOptions): EtcdStore & EtcdMembe
   const store = async (signal: AbortSignal | undefined): Promise<EtcdStore> => {
     if (found !== undefined) return found
     validateAbortSignal(signal)
+    if (closing.signal.aborted) throw closedError()
     finding ??= find().finally(() => {
       finding = undefined
     })
@@ -132,7 +133,7 @@ export function connectEtcd(settings: ConnectEtcdOptions): EtcdStore & EtcdMembe
       try {
         yield* (await store(signal)).watch(prefix, after, signal, options)
       } catch (error) {
-        if (!isClusterError(error, 'kv/aborted')) throw error
+        if (!isClusterError(error, 'kv/aborted') && !closing.signal.aborted) throw error
       }
     },
     memberStates: v2.memberStates,

@@ -59,7 +59,7 @@ export type EtcdConnectOptions = {
   readonly log?: Logger | undefined
 }
 
-/** A `Kv` backed by etcd. `close` ends its connections. */
+/** A `Kv` backed by etcd. `close` ends its connections and watches; later calls fail with `kv/closed`. */
 export type EtcdStore = Kv &
   Handle &
   Pick<HttpClient, 'addresses'> & {

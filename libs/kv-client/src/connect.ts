@@ -8,6 +8,7 @@ import { createEtcd2Kv } from './etcd2.ts'
 import { checkEndpointHealth } from './exchange.ts'
 import { type EtcdMembers, readEtcdMemberStates } from './member-states.ts'
 import { basicAuthorization } from './redirects.ts'
+import { untilClosed } from './until-closed.ts'
 
 /**
  * Connects to an etcd by its v2 API. Connections open with the first request. `addresses` returns the IP addresses that
@@ -27,8 +28,10 @@ export function connectEtcd2(options: EtcdConnectOptions): EtcdStore & EtcdMembe
     const list = () => listClientUrls(connection, closing.signal)
     void autoSyncEndpoints({ ...context, ...options.members, list, changed }, closing.signal)
   }
+  const kv = createEtcd2Kv(connection)
   return {
-    ...createEtcd2Kv(connection),
+    ...untilClosed(kv, closing.signal),
+    clusterId: kv.clusterId,
     api: () => 'v2',
     endpoints: context.endpoints.inOrder,
     check: (endpoint) => checkEndpointHealth(connection, endpoint),

@@ -36,6 +36,19 @@ it('which API a server has is found out once', async () => {
   await server.close(0)
 })
 
+it.each(['used', 'unused'])('a closed client that was %s sends no request', async (state) => {
+  const node = { key: '/a', value: 'x', modifiedIndex: 3, createdIndex: 3 }
+  const answer = vi.fn((): HttpResponse => jsonResponse(200, { action: 'get', node }, [['X-Etcd-Index', '7']]))
+  await using server = await serve(answer, { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 } })
+  const kv = connectEtcd({ endpoints: [server.url], ...ports })
+  if (state === 'used') await kv.get('/a')
+  await kv.close()
+  answer.mockClear()
+  await expect(kv.put('/a', 'y')).rejects.toMatchObject({ code: 'kv/closed' })
+  await expect(kv.get('/a')).rejects.toMatchObject({ code: 'kv/closed' })
+  expect(answer).not.toHaveBeenCalled()
+})
+
 it('the store is usable even if the API record cannot be read or written', async () => {
   const node = { key: '/a', value: 'x', modifiedIndex: 3, createdIndex: 3 }
   const answer = (): HttpResponse => jsonResponse(200, { action: 'get', node }, [['X-Etcd-Index', '7']])

@@ -87,11 +87,11 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): {
 
 /** A large `range` yields to the event loop between slices. */
 function createKv(store: EmbeddedKvOptions, majority: MajorityCheck, reads: 'linearizable' | 'local'): Kv {
-  const { replica, closed, failure, entryBytesMax } = store
+  const { replica, closed, entryBytesMax } = store
   const checkOpen = (signal: AbortSignal | undefined): void => {
     validateAbortSignal(signal)
     if (signal?.aborted === true) throw abortedError()
-    if (closed.aborted) throw storeClosed(failure())
+    if (closed.aborted) throw storeClosed(store)
   }
 
   const { find, readEntry, propose } = createKeyAccess(replica)
@@ -283,6 +283,7 @@ async function* watch(
     replica,
     closed,
     failure,
+    closedCode,
     majority,
     isLocal,
   }: EmbeddedKvOptions & { readonly majority: MajorityCheck; readonly isLocal: boolean },
@@ -376,7 +377,7 @@ async function* watch(
       } else if (closed.aborted) {
         // Closing the store ends its watches normally, as if their signals had fired.
         if (failure() === undefined) return
-        throw storeClosed(failure())
+        throw storeClosed({ failure, closedCode })
       } else if (outage !== undefined) {
         throw outage
       } else {

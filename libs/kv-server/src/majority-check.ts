@@ -11,6 +11,8 @@ export type MajorityCheckOptions = {
   readonly closed: AbortSignal
   /** The error with which the store has failed, if it has. */
   readonly failure: () => Error | undefined
+  /** The code of calls after `closed` has fired. Default: `kv/closed`. */
+  readonly closedCode?: 'kv/closed' | 'kv/unavailable' | undefined
   /** For a member that may still wait for its first leader: the end of its start, and how long a call waits for that. */
   readonly start?: { readonly done: Promise<unknown>; readonly timeoutMs: number } | undefined
   readonly timers?: Pick<Timers, 'after'> | undefined
@@ -21,13 +23,14 @@ export type MajorityCheck = ReturnType<typeof createMajorityCheck>
 /** The pause between two confirmations while a watch is open. Each costs one round of heartbeats, and no log entry. */
 const monitorIntervalMs = 1000
 
-/** Every wait rejects with `kv/unavailable` when its time is over or the store closes, and with `kv/aborted`. */
-export function createMajorityCheck({ replica, closed, failure, start, timers = systemTimers }: MajorityCheckOptions) {
+/** Every wait rejects with `kv/unavailable` when its time is over, with `closedCode` when the store closes, and with `kv/aborted`. */
+export function createMajorityCheck(options: MajorityCheckOptions) {
+  const { replica, closed, start, timers = systemTimers } = options
   /** Settles as `begin` says, unless the caller's signal fires or the store closes first. `begin` returns its clean-up. */
   const wait = (signal: AbortSignal | undefined, begin: (end: (error?: KvError) => void) => () => void) =>
     new Promise<void>((resolve, reject) => {
       if (signal?.aborted === true) throw abortedError()
-      if (closed.aborted) throw storeClosed(failure())
+      if (closed.aborted) throw storeClosed(options)
       const onAbort = (): void => end(abortedError())
       const end = (error?: KvError): void => {
         signal?.removeEventListener('abort', onAbort)
@@ -41,7 +44,7 @@ export function createMajorityCheck({ replica, closed, failure, start, timers = 
       const cleanUp = begin(end)
     })
   const waiting = new Set<(error?: KvError) => void>()
-  closed.addEventListener('abort', () => waiting.forEach((end) => void end(storeClosed(failure()))), { once: true })
+  closed.addEventListener('abort', () => waiting.forEach((end) => void end(storeClosed(options))), { once: true })
 
   let hasStarted = start === undefined
   const untilStart = new Set<() => void>()
@@ -111,13 +114,17 @@ export function createMajorityCheck({ replica, closed, failure, start, timers = 
   }
 }
 
-export const storeClosed = (failure: Error | undefined): KvError =>
-  failure === undefined
-    ? new KvError('kv/unavailable', 'the store in this process has been closed', { hint: 'open it again' })
-    : new KvError('kv/unavailable', 'the store in this process has failed', {
-        hint: isClusterError(failure) ? failure.hint : undefined,
-        cause: failure,
-      })
+/** The error of a call after the store has closed or failed. */
+export function storeClosed({
+  failure,
+  closedCode = 'kv/closed',
+}: Pick<MajorityCheckOptions, 'failure' | 'closedCode'>): KvError {
+  const cause = failure()
+  if (cause === undefined)
+    return new KvError(closedCode, 'the store in this process has been closed', { hint: 'open it again' })
+  const hint = isClusterError(cause) ? cause.hint : undefined
+  return new KvError(closedCode, 'the store in this process has failed', { hint, cause })
+}
 
 const withProblems = ({ status }: Replica, message: string): string => [message, ...status.problems].join('; ')
 

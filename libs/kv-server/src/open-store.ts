@@ -44,13 +44,14 @@ export type StoreStatus = {
 /**
  * An open store, which keeps its process alive. Its reads are linearizable. Without a majority, reads and watches fail
  * with `kv/unavailable` after `proposalTimeoutMs`. `close` waits up to `graceMs` (default 1000) for pending writes.
+ * After that, or after a failure of the store, calls fail with `kv/closed`.
  */
 export interface EmbeddedStore extends EmbeddedKv, Handle<[graceMs?: number]> {
   /** The same store with local reads and watches. They need no majority, and may be out of date by any amount. */
   readonly local: EmbeddedKv
   /**
    * Resolves when this member has reached a majority for the first time, however long that takes. From then on `status`
-   * has had a leader, and `url` is set. @throws KvError `kv/aborted`; `kv/unavailable` if the store closes or fails
+   * has had a leader, and `url` is set. @throws KvError `kv/aborted`; `kv/closed` if the store closes or fails
    */
   ready(options?: { readonly signal?: AbortSignal | undefined }): Promise<void>
   readonly status: StoreStatus

@@ -288,7 +288,14 @@ export async function openServer(given: ServerOptions): Promise<Server> {
     return {
       replica,
       restoredIndex: replica.opened.snapshot?.index ?? 0,
-      ...createEmbeddedKv({ replica, closed: closed.signal, failure: () => failure, entryBytesMax }),
+      // fleetd closes and reopens its member while its loops run, so to them a closed member is an outage.
+      ...createEmbeddedKv({
+        replica,
+        closed: closed.signal,
+        closedCode: 'kv/unavailable',
+        failure: () => failure,
+        entryBytesMax,
+      }),
       v3: loadV3,
       listeners: [...listeners, ...metricsListeners],
       snapshot: () => replica.snapshot(),

@@ -40,7 +40,7 @@ it('a watch ends when its store is closed', async () => {
   await store.put('/settings/port', '8080')
   await store.close()
   expect(await watching).toMatchObject([[{ type: 'put', key: '/settings/port' }]])
-  await expect(store.get('/settings/port')).rejects.toMatchObject({ code: 'kv/unavailable' })
+  await expect(store.get('/settings/port')).rejects.toMatchObject({ code: 'kv/closed' })
 })
 
 it('the error for a directory in use says how to share the store', async () => {

@@ -31,7 +31,7 @@ it('a member that restarts without a majority fails its calls, reads locally, an
     expect(settled).toMatchObject({ reason: { code: 'kv/unavailable' } })
   expect(await hasty.local.get('/key')).toMatchObject({ value: 'kept' })
   await expect(hasty.ready({ signal: AbortSignal.timeout(1) })).rejects.toMatchObject({ code: 'kv/aborted' })
-  const waiting = expect(hasty.ready()).rejects.toMatchObject({ code: 'kv/unavailable' })
+  const waiting = expect(hasty.ready()).rejects.toMatchObject({ code: 'kv/closed' })
   await hasty.close()
   await waiting
 
@@ -76,7 +76,7 @@ it('a store that began alone grows by addMember, and shrinks by removeMember', a
   await expect(a.removeMember('x')).rejects.toMatchObject({ code: 'kv/invalid-argument' })
   await a.removeMember('b')
   await expect.poll(() => fatal, patiently).toMatchObject([{ code: 'kv-server/removed' }])
-  await expect(b.get('/key')).rejects.toMatchObject({ code: 'kv/unavailable', cause: fatal[0] })
+  await expect(b.get('/key')).rejects.toMatchObject({ code: 'kv/closed', cause: fatal[0] })
   await a.close()
   expect(await (await stores.open('a', { members })).get('/key')).toMatchObject({ value: 'new' })
 })
@@ -112,7 +112,7 @@ it('a member that comes back with an empty directory fails, and says why', async
   const fatal: unknown[] = []
   const empty = await stores.open(id, { onFatal: (error) => void fatal.push(error) })
   const cause = { code: 'kv-server/lost-log', hint: expect.stringContaining('removeMember') }
-  await expect(empty.get('/key')).rejects.toMatchObject({ code: 'kv/unavailable', cause })
+  await expect(empty.get('/key')).rejects.toMatchObject({ code: 'kv/closed', cause })
   expect(fatal).toMatchObject([cause])
 })
 

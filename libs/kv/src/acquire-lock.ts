@@ -11,7 +11,7 @@ export type AcquiredLock = {
   readonly signal: AbortSignal
   /** Declares that the holder has stopped, so that this connection's next attempt may remove the key. */
   readonly abandon: () => void
-  /** Never rejects: a key that cannot be deleted expires. */
+  /** Never rejects, and waits no longer than the TTL: a key that cannot be deleted expires. */
   readonly release: () => Promise<void>
 }
 
@@ -35,7 +35,7 @@ function claimsOf(kv: Kv): Claims {
   return claims
 }
 
-/** @throws KvError `kv/aborted`, `kv/locked`, `kv/refused`, `kv/invalid-key`; at the end of `waitMs` also an outage */
+/** @throws KvError `kv/aborted`, `kv/closed`, `kv/locked`, `kv/refused`, `kv/invalid-key`; at the end of `waitMs` also an outage */
 export async function acquireLock(lock: LockKey, { value, signal, waitMs }: Request): Promise<AcquiredLock> {
   const { kv, key, clock, log } = lock
   const claims = claimsOf(kv)
@@ -73,7 +73,7 @@ export async function acquireLock(lock: LockKey, { value, signal, waitMs }: Requ
         claims.live.add(id)
         const options = { ttlSeconds: lock.ttlSeconds, isValueUnique: true, clock, signal }
         const lease = await tryAcquireLease(kv, key, claim, options).catch((error: unknown) => {
-          mayHaveWritten ||= !isKvError(error) || error.code !== 'kv/unavailable'
+          mayHaveWritten ||= !isKvError(error) || (error.code !== 'kv/unavailable' && error.code !== 'kv/closed')
           abandon()
           throw error
         })
@@ -95,7 +95,7 @@ export async function acquireLock(lock: LockKey, { value, signal, waitMs }: Requ
     }
     throw new KvError('kv/aborted', `the wait for the lock ${key} was aborted`, { cause: signal?.reason })
   } catch (error) {
-    if (mayHaveWritten) await removeLeftover(lock, claims).catch(warnOfRelease(lock))
+    if (mayHaveWritten) await waitForRemoval(lock, removeLeftover(lock, claims), lock.ttlSeconds * 1000)
     throw error
   }
 }
@@ -111,10 +111,19 @@ function isLeftover(stored: string, { prefix, live }: Claims): boolean {
   return id.startsWith(prefix) && !live.has(id)
 }
 
-const warnOfRelease =
-  ({ key, log }: LockKey) =>
-  (error: unknown): void =>
-    log.warn('a lock was not released, and will expire', { key, reason: describeError(error).join('; ') })
+/**
+ * Waits for the removal of a key, but only until the key expires anyway. Never rejects. The request is not cancelled,
+ * because the store may keep the key for longer, for example after a change of its leader.
+ */
+async function waitForRemoval({ key, clock, log }: LockKey, removal: Promise<void>, expiresInMs: number) {
+  const ended = new AbortController()
+  void removal
+    .catch((error: unknown) =>
+      log.warn('a lock was not released, and will expire', { key, reason: describeError(error).join('; ') }),
+    )
+    .finally(() => ended.abort())
+  await clock.sleep(Math.max(0, expiresInMs), ended.signal)
+}
 
 function keepAlive(lock: LockKey, lease: Lease, abandon: () => void): AcquiredLock {
   const { key, ttlSeconds, clock, log } = lock
@@ -134,6 +143,7 @@ function keepAlive(lock: LockKey, lease: Lease, abandon: () => void): AcquiredLo
         await lease.renew(stop.signal)
         failures = 0
       } catch (error) {
+        if (isKvError(error) && error.code === 'kv/closed') return
         if (failures++ === 0 && !stop.signal.aborted)
           log.warn('cannot renew a lock, retrying', { key, reason: describeError(error).join('; ') })
       }
@@ -142,6 +152,7 @@ function keepAlive(lock: LockKey, lease: Lease, abandon: () => void): AcquiredLo
   void watchDeadline()
   void renew()
 
-  const release = (): Promise<void> => lease.close().catch(warnOfRelease(lock)).finally(abandon)
+  const release = (): Promise<void> =>
+    waitForRemoval(lock, lease.close(), ttlSeconds * 1000 - lease.ageMs()).finally(abandon)
   return { token: lease.token, signal: lease.signal, abandon, release }
 }

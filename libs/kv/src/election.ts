@@ -17,7 +17,8 @@ export type Leader = {
 
 /**
  * One term as the leader. It lasts until `signal` fires; campaign again for another one. `close` resigns: it fires
- * `signal`, then deletes the key. It never rejects, because a key that cannot be deleted expires.
+ * `signal`, then deletes the key. It never rejects, and waits no longer than the TTL, because a key that cannot be
+ * deleted expires.
  */
 export type Leadership = HeldLock & Handle
 
@@ -35,14 +36,14 @@ export type Election = {
    * the wait.
    *
    * @param value what observers see, such as a name or an address; need not be unique
-   * @throws KvError `kv/aborted`, `kv/refused`, `kv/invalid-key`, `kv/invalid-argument`
+   * @throws KvError `kv/aborted`, `kv/closed`, `kv/refused`, `kv/invalid-key`, `kv/invalid-argument`
    */
   readonly campaign: (value: string, options?: { readonly signal?: AbortSignal | undefined }) => Promise<Leadership>
   /** Reads the current leader once; `undefined` if there is none. @throws KvError of the store */
   readonly leader: (options?: { readonly signal?: AbortSignal | undefined }) => Promise<Leader | undefined>
   /**
    * Yields the current state, then each change, until `signal` fires or the caller leaves the loop. A short term may be
-   * skipped. @throws KvError `kv/refused`
+   * skipped. @throws KvError `kv/closed`, `kv/refused`
    */
   readonly observe: (options?: {
     readonly signal?: AbortSignal | undefined

@@ -4,6 +4,8 @@ import { ClusterError, isClusterError } from '@cluster/prelude'
 export type KvErrorCode =
   /** No endpoint was reachable and able to serve. Nothing was written. */
   | 'kv/unavailable'
+  /** The store or client was closed, or has failed for good, so a retry cannot succeed. Nothing was written. */
+  | 'kv/closed'
   /** The request was sent, but it timed out or the connection was lost. A write may or may not have happened. */
   | 'kv/timeout'
   /** The response is not valid for this kind of store. A write may or may not have happened. */
@@ -45,6 +47,10 @@ export const isStoreFullError = (error: unknown): boolean => isKvError(error) &&
 /** The error of a `Kv` call whose signal fired. */
 export const abortedError = (cause?: unknown): KvError =>
   new KvError('kv/aborted', 'the caller gave up the request', { cause })
+
+/** The error of a `Kv` call after `close`. */
+export const closedError = (): KvError =>
+  new KvError('kv/closed', 'the store has been closed', { hint: 'close it after its last use, or open it again' })
 
 /** The error for a put below a key that is a value and not a directory, such as `/a/b` when `/a` has a value. */
 export const ancestorIsValueError = (key: string, ancestor: string): KvError =>

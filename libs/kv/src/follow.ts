@@ -54,9 +54,9 @@ export type FollowOptions = WatchOptions &
   }
 
 /**
- * Lists and watches `prefix`: yields its current entries after each batch of events, until the signal aborts. A closed
- * store counts as an outage, so stop this loop first, or it keeps the process alive.
- * @throws KvError `kv/invalid-key`, `kv/invalid-argument`; an error of the store is yielded as an update and retried
+ * Lists and watches `prefix`: yields its current entries after each batch of events, until the signal aborts.
+ * @throws KvError `kv/closed`, `kv/invalid-key`, `kv/invalid-argument`; any other error of the store is yielded as an
+ * update and retried
  */
 export async function* follow(
   kv: Kv,
@@ -99,7 +99,7 @@ export async function* follow(
       }
     } catch (error) {
       if (signal.aborted) return
-      if (!isKvError(error) || error.code === 'kv/invalid-key') throw error
+      if (!isKvError(error) || error.code === 'kv/invalid-key' || error.code === 'kv/closed') throw error
       if (error.code === 'kv/compacted') {
         const message = 'the store has compacted unread events; reading everything again'
         log[hasCompacted ? 'debug' : 'info'](message, { prefix, reason: error.message })

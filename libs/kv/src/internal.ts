@@ -12,7 +12,14 @@ export {
   validateAbortSignal,
   validateWatchArguments,
 } from './arguments.ts'
-export { abortedError, ancestorIsValueError, asStoreFull, isStoreFullError, keyIsDirectoryError } from './errors.ts'
+export {
+  abortedError,
+  ancestorIsValueError,
+  asStoreFull,
+  closedError,
+  isStoreFullError,
+  keyIsDirectoryError,
+} from './errors.ts'
 export {
   ancestorKeys,
   checkKey,

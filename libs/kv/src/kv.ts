@@ -116,14 +116,14 @@ export type WatchOptions = {
 
 /**
  * A key-value store. A call with an invalid argument fails with `kv/invalid-argument` or `kv/invalid-key`, and does not
- * affect other calls.
+ * affect other calls. Once a store or client is closed, its watches end and its other calls fail with `kv/closed`.
  */
 export interface Kv {
   /**
    * Everything below `prefix`, without the key `prefix` itself, as of one revision; a prefix that does not exist is empty.
    * The read is linearizable: it sees every write that was acknowledged before the call.
    *
-   * @throws KvError `kv/unavailable`, `kv/timeout`, `kv/invalid-answer`, `kv/refused`, `kv/aborted`
+   * @throws KvError `kv/unavailable`, `kv/timeout`, `kv/invalid-answer`, `kv/refused`, `kv/aborted`, `kv/closed`
    */
   range(prefix: Key, signal?: AbortSignal, options?: RangeOptions): Promise<KvSnapshot>
 

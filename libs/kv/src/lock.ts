@@ -36,7 +36,7 @@ export type HeldLock = {
  *
  * @returns the result of `work`, if the lock was held until then
  * @throws KvError `kv/lock-lost` if the lock ended before `work` did; `kv/locked` or the store's error after `waitMs`;
- * `kv/aborted`, `kv/refused`, `kv/invalid-key`, `kv/invalid-argument`. Any error of `work`, other than its abort.
+ * `kv/aborted`, `kv/closed`, `kv/refused`, `kv/invalid-key`, `kv/invalid-argument`. Any error of `work`, other than its abort.
  */
 export async function withLock<Result>(
   kv: Kv,
@@ -44,8 +44,9 @@ export async function withLock<Result>(
   options: LockOptions,
   work: (lock: HeldLock) => Result | Promise<Result>,
 ): Promise<Result> {
-  if (typeof work !== 'function')
-    throw invalidArgument('work', work, 'a function', 'call withLock(kv, key, options, work)')
+  const usage = 'call withLock(kv, key, options, work); options may be {}'
+  if (typeof options === 'function') throw invalidArgument('options', options, 'an object before the work', usage)
+  if (typeof work !== 'function') throw invalidArgument('work', work, 'a function', usage)
   const lockKey = parseLockKey(kv, key, options, ['holder', 'waitMs', 'signal'])
   const { holder = '', waitMs = Number.POSITIVE_INFINITY, signal } = options
   if (typeof holder !== 'string') throw invalidArgument('holder', holder, 'text')

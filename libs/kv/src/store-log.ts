@@ -57,7 +57,7 @@ export function createStoreOutageLog(log: Logger, clock: Clock, meanwhile: strin
 
 /** The deduplication key, shared by errors with the same remedy. Undefined if the request, not the store, is wrong. */
 function kindOf({ code, hint }: KvError): string | undefined {
-  if (code === 'kv/unavailable' || code === 'kv/timeout') return 'away'
+  if (code === 'kv/unavailable' || code === 'kv/timeout' || code === 'kv/closed') return 'away'
   if (code === 'kv/refused') return hint ?? code
   return code === 'kv/invalid-answer' ? code : undefined
 }

@@ -12,7 +12,8 @@ const { campaign, leader } = createElection(kv, '/leader')
 
 it.each<[string, (...given: never[]) => unknown, ...unknown[]]>([
   ['kv', withLock, Promise.resolve(kv), '/lock', {}, work],
-  ['work', withLock, kv, '/lock', work],
+  ['options', withLock, kv, '/lock', work],
+  ['work', withLock, kv, '/lock', {}],
   ['options', withLock, kv, '/lock', 10, work],
   ['ttl', withLock, kv, '/lock', { ttl: 10 }, work],
   ['options.log', withLock, kv, '/lock', { log: work }, work],

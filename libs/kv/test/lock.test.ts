@@ -64,6 +64,31 @@ describe('withLock', () => {
     expect(holder.ended).toMatchObject({ code: 'kv/lock-lost' })
   })
 
+  it('waits for a release that hangs only until the key expires, as a leader does', async () => {
+    const { time, join, hold } = start()
+    const hanging: ContenderOptions = {
+      deliver: () => (time.nowMs() > 0 ? { requestMs: 60_000, answerMs: 0 } : undefined),
+    }
+    const holder = hold(join(hanging))
+    const { kv, clock } = join(hanging)
+    const campaign = createElection(kv, '/leader', { ttlSeconds: 10, clock }).campaign('a')
+    await time.advance(1000)
+    let hasResigned = false
+    void (await campaign).close().then(() => {
+      hasResigned = true
+    })
+    holder.finish?.()
+    await time.advance(8999)
+    expect([holder.ended, hasResigned]).toEqual([undefined, false])
+    await time.advance(1)
+    expect([holder.ended, hasResigned]).toEqual(['done', true])
+  })
+
+  it('says that the options are missing if the work is in their place', async () => {
+    const call = Reflect.apply(withLock, undefined, [start().store, key, () => 1])
+    await expect(call).rejects.toThrow('options is a function, expected an object before the work')
+  })
+
   it('keeps the lock through an outage of half its TTL', async () => {
     const { time, join, hold } = start()
     const contender = join()

@@ -236,3 +236,15 @@ it('never lets two of twelve hosts use one of eight subnets, under faults', { ti
   for (const code of ['subnet/timeout', 'subnet/aborted']) outcomes.delete(code)
   expect(outcomes).toEqual(new Set(['subnet/lease-lost', 'subnet/out-of-subnets']))
 })
+
+it('a closed store refuses a call at once, and a lease lasts until its deadline', async () => {
+  const { clock, kv, losses, acquire, after } = createNetwork()
+  await acquire(1)
+  await kv.close()
+  await expect(acquire(2)).rejects.toMatchObject({ code: 'subnet/refused', cause: { code: 'kv/closed' } })
+  expect(await after(0, listSubnets(kv, { clock }))).toBe('subnet/refused')
+  await clock.advance(15_000)
+  expect(losses).toEqual([])
+  await clock.advance(1000)
+  expect(losses).toEqual(['subnet/lease-lost'])
+})

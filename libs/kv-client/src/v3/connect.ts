@@ -1,6 +1,7 @@
 /** Connects to an etcd by its v3 API. */
 import { createHandle } from '@cluster/prelude'
 import { createEtcdClientState, type EtcdConnectOptions, type EtcdStore } from '../connect-options.ts'
+import { untilClosed } from '../until-closed.ts'
 import { createClusterClient } from './cluster-client.ts'
 import { createEtcd3Kv } from './etcd3.ts'
 
@@ -19,12 +20,18 @@ export type Etcd3ConnectOptions = Omit<EtcdConnectOptions, 'probeMs'>
 export function connectEtcd3(options: Etcd3ConnectOptions): EtcdStore {
   const context = createEtcdClientState(options)
   const members = createClusterClient(context)
+  const kv = createEtcd3Kv(members, context)
+  const closing = new AbortController()
   return {
-    ...createEtcd3Kv(members, context),
+    ...untilClosed(kv, closing.signal),
+    clusterId: kv.clusterId,
     api: () => 'v3',
     endpoints: context.endpoints.inOrder,
     check: members.check,
     addresses: members.addresses,
-    ...createHandle(members.close),
+    ...createHandle(() => {
+      closing.abort()
+      return members.close()
+    }),
   }
 }

@@ -4,7 +4,7 @@
  */
 import { follow, type Key, type KvEntry } from '@cluster/kv'
 import { createPollingAbortController } from '@cluster/kv/internal'
-import type { Clock } from '@cluster/prelude'
+import { type Clock, isClusterError } from '@cluster/prelude'
 import { SubnetError } from '../errors.ts'
 import { describeSubnet } from '../lease.ts'
 import type { NetworkConfig } from '../network-config.ts'
@@ -69,7 +69,11 @@ export function keepLease(context: Context, acquired: HeldLease): { signal: Abor
   const renewing = renewer.run(signal).then((end) => {
     if (end === 'taken') ending.abort(lost('another host has the subnet'))
   })
-  const loops = [renewing, followLeases(signal), watchDeadline()].map((loop) =>
+  // Closing the store does not end the lease, which is valid until its deadline.
+  const following = followLeases(signal).catch((error: unknown) => {
+    if (!isClusterError(error, 'kv/closed')) throw error
+  })
+  const loops = [renewing, following, watchDeadline()].map((loop) =>
     loop.catch((cause: unknown) => ending.abort(lost('the store failed', cause))),
   )
   return {

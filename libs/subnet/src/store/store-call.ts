@@ -31,6 +31,7 @@ export type StoreOptions = {
 
 export const storeOptionRules = {
   prefix: is.optional({
+    ...is.string,
     expected: 'a key such as /coreos.com/network',
     test: (value) => typeof value === 'string' && tryOrUndefined(() => createKeyspace(value)) !== undefined,
   }),
@@ -70,9 +71,10 @@ export async function callStore<Result>(
   const onStoreError = (error: KvError): void => {
     cause = error
     // The allocation avoids a lease that the store attributes to another machine, so that refusal heals.
-    const { message, hint } = error
+    const { code, message, hint } = error
     if (isTransient(error) || message.includes(foreignLeaseMessage)) return
-    stop.abort(new SubnetError('subnet/refused', 'the store refused a request', { cause, hint }))
+    const what = code === 'kv/closed' ? message : 'the store refused a request'
+    stop.abort(new SubnetError('subnet/refused', what, { cause, hint }))
   }
   const unlink = forwardAbort(options.signal, stop)
   if (Number.isFinite(timeoutMs)) {

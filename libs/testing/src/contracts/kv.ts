@@ -7,6 +7,7 @@
 import {
   type Conflict,
   createElection,
+  follow,
   type Key,
   type Kv,
   type KvEntry,
@@ -29,7 +30,7 @@ export type KvStoreUnderTest = {
   readonly advance?: (ms: number) => Promise<void>
   /** Compacts the store's event history up to the current revision. */
   readonly compact: () => Promise<void>
-  /** Closes the store and its connections, after the tests. */
+  /** Closes `kv` first, then whatever else `open` has started. */
   readonly close: () => PromiseLike<void>
 }
 
@@ -54,7 +55,7 @@ export type KvOptionalFeatures = {
 /** The implementation of `Kv` to test: a name for the titles, how to open it, and its optional features. */
 export type KvContractOptions = {
   readonly name: string
-  /** Starts or connects to the store. */
+  /** Starts or connects to the store. It is called again after `close`, to test a closed store. */
   readonly open: () => Promise<KvStoreUnderTest>
   readonly supports: KvOptionalFeatures
 }
@@ -675,6 +676,41 @@ export function kvContract(options: KvContractOptions): void {
       const told = await Promise.all(watches.map(async (each) => compared(await each.take(events))))
       expect(told[0]).toEqual(told[1])
       await Promise.all(watches.map((each) => each.stop()))
+    })
+  })
+
+  describe(`${name} keeps the contract of a closed store`, () => {
+    let opened: KvStoreUnderTest | undefined
+    beforeAll(async () => {
+      opened = await open()
+    })
+    afterAll(() => opened?.close())
+
+    it('ends watches and waits, and refuses later calls with kv/closed', async () => {
+      if (opened === undefined) throw new Error('the store was not opened')
+      const { kv } = opened
+      const revision = await put(kv, '/closed/lock', 'held by another client')
+      const watching = kv.watch('/closed', revision, new AbortController().signal)[Symbol.asyncIterator]().next()
+      const updates = follow(kv, '/closed')
+      await updates.next()
+      const waits = [updates.next(), withLock(kv, '/closed/lock', {}, () => undefined)].map(codeOf)
+      await kv.get('/closed/lock')
+      const closing = opened.close()
+      opened = undefined
+      await Promise.all([closing, watching])
+      const calls = [
+        kv.get('/closed/a'),
+        kv.range('/closed'),
+        kv.put('/closed/a', '1'),
+        kv.delete('/closed/a'),
+        kv.deletePrefix('/closed'),
+        withLock(kv, '/closed/other', {}, () => undefined),
+        createElection(kv, '/closed/leader').campaign('a'),
+        createElection(kv, '/closed/leader').observe().next(),
+        follow(kv, '/closed').next(),
+      ].map(codeOf)
+      expect(await watching).toMatchObject({ done: true })
+      expect(await Promise.all([...waits, ...calls])).toEqual([...waits, ...calls].map(() => 'kv/closed'))
     })
   })
 }

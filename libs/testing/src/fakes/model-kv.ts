@@ -19,6 +19,7 @@ import {
   ancestorKeys,
   checkKey,
   checkPrefix,
+  closedError,
   isKeyUnderPrefix,
   parseDeleteOptions,
   parsePutOptions,
@@ -89,7 +90,8 @@ export type ModelKv = Kv &
   }
 
 /**
- * Creates an empty store and returns a connection to it. Closing any connection stops the store's expiry timer.
+ * Creates an empty store and returns a connection to it. Closing any connection stops the store's expiry timer;
+ * calls on that connection then fail with `kv/closed`.
  */
 export function createModelKv(options: ModelKvOptions = {}): ModelKv {
   checkArgument.options('options', options, {
@@ -318,6 +320,7 @@ class Store {
 class Connection implements ModelKv {
   readonly #store: Store
   #unavailable = false
+  #closed = false
   #delayMs = 0
 
   constructor(store: Store) {
@@ -356,14 +359,14 @@ class Connection implements ModelKv {
     signal.addEventListener('abort', wake)
     try {
       await this.#request('read', () => this.#store.watch(watcher, after), signal)
-      while (!signal.aborted) {
+      while (!signal.aborted && !this.#closed) {
         if (this.#unavailable) throw unavailable()
         if (this.#store.frozen) await this.#waitFrozen(signal)
         else if (watcher.pending.length > 0) yield watcher.pending.splice(0)
         else await new Promise<void>((resolve) => Object.assign(watcher, { wake: resolve }))
       }
     } catch (error) {
-      if (!signal.aborted) throw error
+      if (!signal.aborted && !this.#closed) throw error
     } finally {
       signal.removeEventListener('abort', wake)
       this.#store.watchers.delete(watcher)
@@ -400,12 +403,17 @@ class Connection implements ModelKv {
     return this.#store.revision
   }
 
-  readonly close = createHandle(() => this.#store.close()).close
+  readonly close = createHandle(() => {
+    this.#closed = true
+    this.#store.close()
+    this.#store.wakeWatchers()
+  }).close
   readonly [Symbol.asyncDispose] = this.close
 
   async #request<T>(effect: 'read' | 'write', act: () => T, signal: AbortSignal | undefined): Promise<T> {
     validateAbortSignal(signal)
     throwIfAborted(signal)
+    if (this.#closed) throw closedError()
     if (this.#unavailable) throw unavailable()
     if (this.#store.frozen) {
       if (effect === 'write') this.#store.writeAfterThaw(act)
