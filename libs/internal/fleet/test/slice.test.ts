@@ -136,6 +136,25 @@ it('a machine that returns from a power cut removes the state of a unit that has
   expect(await cluster.store.get(stateKey)).toBeUndefined()
 })
 
+it.each(['the store', 'fleetd'])('a destroyed unit that ends while %s is away leaves no state', async (away) => {
+  await using cluster = await start()
+  const machine = cluster.machine(1)
+  const storedState = () => cluster.store.get(keyspace.unitState('a.service', machine.id))
+  machine.systemd.slowStop('a.service')
+  await cluster.ask('DELETE', '/fleet/v1/units/a.service')
+  await cluster.clock.advance(2000)
+  expect((await storedState())?.value).toContain('deactivating')
+  machine.kv.setUnavailable(true)
+  machine.systemd.finishStop('a.service')
+  await cluster.clock.advance(10_000)
+  expect(machine.systemd.textOf('a.service')).toBeUndefined()
+  if (away === 'fleetd') await cluster.wait(machine.stop())
+  machine.kv.setUnavailable(false)
+  if (away === 'fleetd') await machine.start()
+  await cluster.clock.advance(10_000)
+  expect(await storedState()).toBeUndefined()
+})
+
 it('without a leader, a stop arrives within 35 seconds', async () => {
   await using cluster = await start()
   await cluster.machine(0).powerOff()

@@ -44,6 +44,9 @@ const noChanges = (since: number): Changes => ({
   states: new Map(),
 })
 
+/** The revision of a destroyed unit, whose changes are not tracked. No copy is as new, so the machine reads it again. */
+const alwaysOutdated = Number.MAX_SAFE_INTEGER
+
 const writesAtOnce = 16
 /** How often the leader checks that the store still has the per-machine unit lists (assignments) that it wrote. */
 const checkEveryMs = 60_000
@@ -209,6 +212,10 @@ function assignmentsOf(view: ClusterView, changes: Changes): ReadonlyMap<string,
       const others = holders.map((other) => (other === id ? 0 : (machines.get(other) ?? 0)))
       slices.get(id)?.set(name, Math.max(changedAt, ...others))
     }
+  }
+  // A machine removes only the states that it sees, and by itself it reads only the units that it still has.
+  for (const [name, states] of view.storedStates) {
+    if (!view.units.has(name)) for (const id of states.keys()) slices.get(id)?.set(name, alwaysOutdated)
   }
   // A transfer concerns its new machine before any unit is there, and keeps units stopped before their backup's service exists.
   for (const [job, { set, transfer }] of view.records.backup) {
