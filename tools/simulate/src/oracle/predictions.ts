@@ -86,7 +86,9 @@ async function verifyMoves(
     if (expected === actual || (move?.dependsOn !== undefined && actual !== undefined)) continue
     // The brake lets the units of the first lost machine go, if the engine notices that loss by itself.
     const mayGoFirst = prediction.held?.some((each) => each.unit === unit && each.dependsOn === 'order-of-losses')
-    if (mayGoFirst && (await wait(queryJson(operator, 'brake')))?.held) continue
+    // It then holds the units of the other machines. If those have none, there is nothing to hold.
+    const isRestEmpty = new Set(prediction.held?.map((each) => each.from)).size === 1
+    if (mayGoFirst && (isRestEmpty || (await wait(queryJson(operator, 'brake')))?.held)) continue
     const cause =
       actual === undefined
         ? `${kind}-moves-less`
