@@ -210,10 +210,11 @@ const predicateOf = ({ state, wanted, newest, isStuck }: ApplicationStatus): str
   })[state]
 
 function adviceOf(application: ApplicationStatus): string | undefined {
-  const { state, good, wanted } = application
+  const { state, good, wanted, downgrades } = application
   if (state === 'paused') return `The update is paused. Promote it to give revision ${wanted} to the other instances.`
-  if (state === 'rolled-back') return `Apply a corrected version, or stay with revision ${good}.`
-  return state === 'halted' || isFailingLater(application)
+  if (state === 'rolled-back' && downgrades === undefined)
+    return `Apply a corrected version, or stay with revision ${good}.`
+  return state === 'halted' || state === 'rolled-back' || isFailingLater(application)
     ? `To go on, ${describeRemedy(haltedRemedy(application))}`
     : undefined
 }
