@@ -42,6 +42,7 @@ it.each([
 
 const resolved = (name: string, lines: string) =>
   describeUnit({ name, options: readOptionsOrEmpty(`[Service]\n${lines}\n`) }).data
+const script = (text: string) => `ExecStart=/bin/sh -c '${text}'`
 const placesOf = (name: string, lines: string) => resolved(name, lines).places
 
 it.each([
@@ -76,6 +77,24 @@ it.each([
   ['EnvironmentFile=/etc/db\nExecStart=docker run -p $PORT -e ${A} ${IMAGE} serve $ARGS', []],
   ['Environment=IMAGE=db\nEnvironmentFile=/etc/db\nExecStart=docker run $IMAGE serve', []],
   ['ExecStart=docker run $IMAGE', []],
+  ['EnvironmentFile=/etc/db\nExecStart=docker run --rm $WEB_IMAGE serve $ARGS', []],
+  ['ExecStart=docker run $IMAGE_OPTIONS db', ['unnamed:$IMAGE_OPTIONS']],
+  ['ExecStart=docker run $OPTIONS $IMAGE', ['unnamed:$OPTIONS']],
+  [script('docker run --rm ${IMAGE} > /dev/null'), []],
+  [script('docker run $(cat /etc/options) db'), ['unnamed:$(cat']],
+  [script('docker run ${OPTIONS:-} db'), ['unnamed:${OPTIONS:-}']],
+  [script('docker run -v ${DIR:-/srv}:/a -v ${CONFIG:-/etc/db}:/b:ro db'), ['unnamed:${DIR:-/srv}']],
+  [script('cd /srv;docker run -v a:/a db'), ['volume:a']],
+  [script('(docker compose up)'), ['unnamed:compose']],
+  [`Environment=DIR=/srv/a\n${script('docker run -e DIR=$DIR -v $DIR:/a db')}`, ['path:/srv/a']],
+  [`Environment=DIR=/srv/a\n${script('DIR=/srv/b; docker run -v $DIR:/a db')}`, ['unnamed:$DIR']],
+  [`Environment=DIR=/srv/a\n${script('set -a; . /etc/db; docker run -v $DIR:/a db')}`, ['unnamed:$DIR']],
+  [`Environment=OPTION=--volume=a:/a\n${run('${OPTION}')}`, ['volume:a']],
+  [run('-v ${A}${B} --mount type=bind,${C},target=/a'), ['unnamed:${A}${B}', 'unnamed:type=bind,${C},target=/a']],
+  [run('--mount type=tmpfs,target=${DIR}'), []],
+  ['ExecStart=/bin/db\nReadWriteDirectories=/srv/db', ['path:/srv/db']],
+  ['ExecStartPre=docker run --rm setup\nExecStart=docker start -a db', ['unnamed:container']],
+  [script('docker start -a web || docker run --name web nginx'), []],
   [run('--new-flag --name db -v a:/a -v b:/b'), ['volume:a', 'volume:b']],
   [run('--volumes-from db-data --volumes-from=certs:ro'), ['unnamed:db-data']],
   ['ExecStart=/bin/db\nExecStopPost=docker run -v dumps:/a dump', ['volume:dumps']],

@@ -4,12 +4,13 @@ import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedWordSyntax, wordsUntilError } from '../syntax/words.ts'
 import {
   type ContainerRunCommand,
+  containerRunOptionValue,
   countArgsBeforeImage,
   findContainerRunCommands,
   mayRunContainers,
 } from '../values/container-run.ts'
 import { serviceValues } from './read-options.ts'
-import { readVariables, type UnitVariables } from './unit-variables.ts'
+import { commandKeys, readVariables, type UnitVariables } from './unit-variables.ts'
 
 /** A place on the machine in which a unit keeps data. */
 export type LocalData = {
@@ -44,15 +45,15 @@ export function findLocalData(options: readonly UnitOption[]): readonly LocalDat
 type Found = Omit<LocalData, 'option'>
 type Unit = { readonly options: readonly UnitOption[]; readonly variables: UnitVariables }
 
-// `docker create` and `podman pod create` stand in ExecStartPre=, and a dump may be written when the service stops.
-const commandKeys = ['ExecStart', 'ExecStartPre', 'ExecStartPost', 'ExecStop', 'ExecStopPost']
-
 /** The kinds of data: the keys of [Service] that declare one, and the data that a value of these keys declares. */
 const dataKinds: readonly (readonly [readonly string[], (value: string, unit: Unit) => readonly Found[]])[] = [
   [['StateDirectory'], (value) => [{ text: `StateDirectory=${value}` }]],
   [['BindPaths'], (value) => pathsOf(value).flatMap((bind) => mountedData(bind.split(':')[0]))],
-  [['ReadWritePaths'], (value) => pathsOf(value).flatMap((path) => (isLogOrCache(path) ? [] : mountedData(path)))],
-  [commandKeys, (command, unit) => (mayRunContainers(command) ? commandData(command, unit) : [])],
+  [
+    ['ReadWritePaths', 'ReadWriteDirectories'],
+    (value) => pathsOf(value).flatMap((path) => (isLogOrCache(path) ? [] : mountedData(path))),
+  ],
+  [commandKeys, (command, unit) => (mayRunContainers(command) ? commandData(withClientsApart(command), unit) : [])],
 ]
 
 /** Sandboxed units list their logs and caches in `ReadWritePaths=` too. */
@@ -60,6 +61,10 @@ const isLogOrCache = (path: string): boolean => /^(?:%[LC]|\/var\/(?:log|cache))
 
 const pathsOf = (value: string): readonly string[] =>
   wordsUntilError(value, quotedWordSyntax).words.map((word) => word.replace(/^[-+]+/, ''))
+
+/** In a script, a client may follow an operator without a space: `cd /srv;docker run`, `(docker compose up)`. */
+const withClientsApart = (command: string): string =>
+  command.replace(/[;&|(`](?=[\w/]*(?:docker|podman|nerdctl)[\s-])/g, '$& ')
 
 const commandData = (command: string, unit: Unit): readonly Found[] => [
   ...findContainerRunCommands(command, ['run', 'create']).flatMap((run) => containerData(run, unit.variables)),
@@ -82,29 +87,42 @@ function composeData(command: string): readonly Found[] {
   const isCompose =
     /(?:^[-@:+!]*|[\s"'/;&])(?:docker|podman)-compose["']?\s/.test(command) ||
     findContainerRunCommands(command, ['compose']).length > 0
-  if (!isCompose || !/\s(?:up|run|create|start|restart)(?![^\s"';&])/.test(command)) return []
+  if (!isCompose || !/\s(?:up|run|create|start|restart)(?![^\s"';&)])/.test(command)) return []
   return [{ opaque: composeDataWord, text: 'volumes of its Compose project' }]
 }
 
 /** A container that the unit starts, but does not create, has been created on the machine with unknown mounts. */
 function existingContainerData(command: string, { options }: Unit): readonly Found[] {
   const [start] = findContainerRunCommands(command, ['start'])
-  const creates = ({ value }: { readonly value: string }): boolean =>
-    findContainerRunCommands(value, ['run', 'create']).length > 0
-  if (start === undefined || commandKeys.some((key) => serviceValues(options, key).some(creates))) return []
+  if (start === undefined) return []
+  const started = [...start.options, start.image, ...start.args].map((word) => word.replace(/[;&|)].*/, ''))
+  const isStarted = (run: ContainerRunCommand): boolean => started.includes(containerRunOptionValue(run, 'name') ?? '-')
+  // Only `start` can use what `create` has made, but `run` may be for another container, such as one that sets up.
+  const creates = (other: string): boolean =>
+    findContainerRunCommands(other, ['create']).length > 0 || findContainerRunCommands(other).some(isStarted)
+  const commands = commandKeys.flatMap((key) => serviceValues(options, key))
+  if (commands.some(({ value }) => creates(withClientsApart(value)))) return []
   return [{ opaque: 'container', text: 'the container that it starts' }]
 }
 
 const isVariable = (word: string): boolean => /^\$\$?(?:\w+|\{\w+\})$/.test(word)
 
+/** A word that a shell replaces by any number of words: `$A`, `${A:-}`, or the beginning of `$(cat file)`. */
+const isShellExpansion = (word: string): boolean => /^(?:\$\$?(?:\w+|\{[^}]+\})$|\$\$?\(|`)/.test(word)
+
+/** The place of the image does not tell `$IMAGE serve` from `$OPTIONS nginx`, but the variable's name does. */
+const isImageVariable = (word: string): boolean => /^\$+\{?\w*(?:IMAGE|IMG)(?:_?(?:NAME|REF|TAG))?\b/i.test(word)
+
 /** The mounts of one container, and a variable that stands among its options and may hold further mounts. */
 function containerData(run: ContainerRunCommand, variables: UnitVariables): readonly Found[] {
   // systemd splits `$NAME` into words, but not `${NAME}`.
-  const mayBeOptions = (word = ''): boolean => isVariable(word) && (run.isInScript || !word.includes('{'))
+  const mayBeOptions = (word = ''): boolean =>
+    run.isInScript ? isShellExpansion(word) : isVariable(word) && !word.includes('{')
   const words = [...run.options, run.image, ...run.args].flatMap((word, at, all) => {
     const isValueOfFlag = countArgsBeforeImage([all[at - 1] ?? '', word]) === 2
-    if (isValueOfFlag || !mayBeOptions(word)) return word
+    if (isValueOfFlag) return word
     const value = variables.expand(word)
+    if (!mayBeOptions(word)) return isVariable(word) && value.startsWith('-') ? value : word
     const known = value === word ? [] : wordsUntilError(value, quotedWordSyntax).words
     return variables.isKnown(word) ? known : [...known, word]
   })
@@ -118,21 +136,26 @@ function containerData(run: ContainerRunCommand, variables: UnitVariables): read
     const isOfProgram = at > imageAt && flag.endsWith('v') && !spec.includes(':/')
     return isOfProgram ? [] : mountData(flag, spec, variables).map((data) => ({ ...data, client: run.client }))
   })
-  return mayBeOptions(image) && args.length > 0 ? [...mounts, { opaque: image, text: `mounts in ${image}` }] : mounts
+  const hidesOptions = mayBeOptions(image) && !isImageVariable(image) && args.length > 0
+  return hidesOptions ? [...mounts, { opaque: image, text: `mounts in ${image}` }] : mounts
 }
 
 function mountData(flag: string, written: string, variables: UnitVariables): readonly Found[] {
-  if (isVariable(written) && !variables.isKnown(written)) return [{ opaque: written, text: written }]
-  const spec = isVariable(written) ? variables.expand(written) : written
+  const showsSource = flag === '--mount' ? /(?:source|src)=|type=tmpfs/.test(written) : volumeFields(written).length > 1
+  if (!showsSource && !variables.isKnown(written)) return [{ opaque: written, text: written }]
+  const spec = showsSource ? written : variables.expand(written)
   if (flag !== '--volumes-from')
     return mountedData(flag === '--mount' ? writableMountSource(spec) : writableVolumeSource(spec))
   const [container = '', modes = ''] = spec.split(':')
   return modes.split(',').includes('ro') ? [] : [{ opaque: container, text: `volumes of the container ${container}` }]
 }
 
+/** The colon in a shell's `${NAME:-default}` separates no fields. */
+const volumeFields = (spec: string): readonly string[] => spec.split(/:(?![^{]*\})/)
+
 /** Parses `SOURCE:TARGET[:OPTIONS]`. podman's option `O` is an overlay, whose changes end with the container. */
 function writableVolumeSource(spec: string): string | undefined {
-  const [source, target, modes = ''] = spec.split(':')
+  const [source, target, modes = ''] = volumeFields(spec)
   return target === undefined || /(?:^|,)(?:ro|O)(?:,|$)/.test(modes) ? undefined : source
 }
 
