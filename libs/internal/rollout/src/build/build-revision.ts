@@ -100,7 +100,7 @@ function build(source: RevisionSource, { usesArchives }: { readonly usesArchives
     ...read.drafts.flatMap((draft) => [
       ...checkSecretNames(draft, lineOf),
       ...checkVariables(usableName, draft, lineOf),
-      ...warnOfCompose(draft, lineOf),
+      ...warnOfPresumedData(draft, lineOf),
     ]),
   )
   if (read.drafts.length === 0 && ![...read.problems, ...read.unusable].some(isError)) problems.push(noUnits(source))
@@ -170,15 +170,19 @@ function noUnits({ name, files, only }: RevisionSource): SourceProblem {
     : errorAt({ path: only, line: 1 }, 'it is not a unit file', remedy)
 }
 
-/** Says why a unit that runs Compose becomes sticky, unless its file has decided that. */
-function warnOfCompose(draft: Draft, lineOf: LineFinder): readonly SourceProblem[] {
-  const { declared, policy } = describeUnit(draft).data
-  const compose = declared.find(({ opaque }) => opaque === composeDataWord)
-  if (compose === undefined || !policy.isUnprotected) return []
-  const message = 'the volumes of a Compose project are not in this unit, so it counts as having data'
-  const remedy =
-    'deploy the directory of its compose.yaml with "fleetctl apply" instead; or add Sticky=yes to [X-Fleet], or Sticky=no if it has no data'
-  return [warningAt(lineOf(draft, `${compose.option.name}=`), message, remedy)]
+/** Says why a unit counts as having data although its text shows none, and how to say otherwise. */
+function warnOfPresumedData(draft: Draft, lineOf: LineFinder): readonly SourceProblem[] {
+  const { data, quadletType } = describeUnit(draft)
+  const isOnlyPresumed = quadletType !== 'Kube' && data.declared.every(({ opaque }) => opaque !== undefined)
+  const compose = data.declared.find(({ opaque }) => opaque === composeDataWord)
+  const presumed = compose ?? (isOnlyPresumed ? data.declared[0] : undefined)
+  if (presumed === undefined || hasFleetKey(draft, 'Sticky')) return []
+  const message = `this unit may have data that its text does not show (${presumed.text}), so it neither moves nor is rolled back`
+  const choice = 'add Sticky=yes to [X-Fleet] if it has data, or Sticky=no and AutoRollback=yes if it has none'
+  const remedy = compose
+    ? `deploy the directory of its compose.yaml with "fleetctl apply" instead; or ${choice}`
+    : choice
+  return [warningAt(lineOf(draft, `${presumed.option.name}=`), message, remedy)]
 }
 
 const refuseGeneratedKeys = (draft: Draft, lineOf: LineFinder): readonly SourceProblem[] =>

@@ -24,3 +24,28 @@ it.each([
     expect(readFleetSettings('db.service', options)).toMatchObject({ autoRollback, recover })
   },
 )
+
+it.each([
+  ['docker run $OPTIONS nginx', ''],
+  ['docker run $OPTIONS nginx', 'Global=true'],
+  ['docker start -a web', ''],
+  ['docker compose up', ''],
+])(
+  'apply warns that %j with %j counts as data, and the remedy restores the defaults without data',
+  (command, fleet) => {
+    const build = (lines: string) => {
+      const text = `[Service]\nExecStart=/usr/bin/${command}\n[X-Fleet]\n${fleet}\n${lines}\n`
+      const built = buildRevision({ name: 'shop', files: createSourceTree({ 'web.service': text }) })
+      assert(built.ok)
+      const settings = readFleetSettings('web.service', readOptionsOrEmpty(built.value.revision.groups[0]?.text ?? ''))
+      return { settings, warning: built.value.warnings.find(({ message }) => message.includes('may have data')) }
+    }
+    const [, ...remedy] = /(Sticky=no) and (\S+)/.exec(build('').warning?.remedy ?? '') ?? []
+    expect(remedy).toHaveLength(2)
+    expect(build(remedy.join('\n'))).toMatchObject({
+      settings: { sticky: false, autoRollback: true, recover: fleet === '' ? 'move' : 'restart' },
+      warning: undefined,
+    })
+    expect(build('Sticky=yes').warning).toBeUndefined()
+  },
+)
