@@ -45,7 +45,7 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
   const all = observeInstances(round, name, {
     update: `${application.revisions.at(-1)?.number} ${isRolling}`,
     isUpdating,
-    settings: haveOneText ? settingsOf(goal.text) : undefined,
+    text: haveOneText ? goal.text : undefined,
   })
   keepTimers(round, name, all)
   const comparison = compareWithGoal(round, context, specs, all)

@@ -12,6 +12,7 @@ import {
   type Problem,
   type Run,
   type StoredUnit,
+  type UnitText,
 } from './observation.ts'
 import {
   type Availability,
@@ -24,7 +25,7 @@ import {
 } from './phases.ts'
 import { earliestAfter, type Round } from './round.ts'
 import { stepKinds } from './step-kinds.ts'
-import { settingsOf } from './unit-text.ts'
+import { mayStartSlowly, settingsOf } from './unit-text.ts'
 
 /** A failure with the run that has failed, and its last log lines. */
 type Failure = { readonly reason: InstanceFailure } & Pick<Problem, 'log' | 'invocation'>
@@ -65,8 +66,8 @@ type ObserveOptions = {
   readonly update?: string | undefined
   /** Whether a failure would fail an update. A timeout then counts only once the machine is known to have outlived it. */
   readonly isUpdating?: boolean | undefined
-  /** The settings for all instances. Default: those of each instance's own text. */
-  readonly settings?: FleetSettings | undefined
+  /** The text whose settings apply to all instances. Default: each instance's own. */
+  readonly text?: UnitText | undefined
 }
 
 /** This many crashes fail an instance in an update, and a revision. */
@@ -143,11 +144,12 @@ function observeInstance(
   group: string,
   placement: Placement,
   step: Step | undefined,
-  { update, isUpdating, settings = settingsOf(placement.unit) }: ObserveOptions,
+  { update, isUpdating, text = placement.unit }: ObserveOptions,
 ): Instance {
   const { cluster, nowMs } = round
   const { key, unit, machine, hash } = placement
-  const report = readReport(cluster, placement, settings)
+  const settings = settingsOf(text)
+  const report = readReport(cluster, placement, text)
   const { run, pending, isFetching, isRebooting } = report
   const hasText = run?.hash === hash && !run.isOutdated
   const isCurrent = hasText && (step === undefined || stepKinds[step.kind].isResult(step, placement, run))
@@ -206,7 +208,7 @@ function observeInstance(
 function readReport(
   cluster: Observation,
   { unit, machine, hash }: Placement,
-  settings: FleetSettings,
+  text: UnitText,
 ): Report & Pick<Run, 'pending'> {
   const place = machine ?? cluster.home(unit.name)
   const { status, isRebooting = false }: Partial<ObservedMachine> = place === undefined ? {} : cluster.machine(place)
@@ -219,8 +221,7 @@ function readReport(
     run,
     pending,
     isFetching: pending !== undefined && pending.problem === undefined,
-    mayStartSlowly: () =>
-      [settings, ...restartedWith(cluster, unit.name, machine).map(settingsOf)].some(mayStartSlowly),
+    mayStartSlowly: () => [text, ...restartedWith(cluster, unit.name, machine)].some(mayStartSlowly),
   }
 }
 
@@ -231,10 +232,6 @@ function availabilityOf(phase: Phase, run: Run | undefined, timer: InstanceTimer
   const { now, atPass } = restartsOf(timer)
   return isUp(run) && now - atPass < exitsMax ? 'ready' : 'unready'
 }
-
-/** The settings that `apply` gives a unit with data, or their equivalent without `Recover=`. */
-const mayStartSlowly = ({ recover, sticky, autoRollback }: FleetSettings): boolean =>
-  recover === 'on-failure' || (recover === 'no' && sticky === true && !autoRollback)
 
 const isServerThatQuit = (unit: StoredUnit, run: Run, { healthCheck }: FleetSettings): boolean =>
   run.status === 'succeeded' && healthCheck !== undefined && unit.ended !== undefined

@@ -36,6 +36,16 @@ export const settingsOf = ({ options }: Pick<UnitText, 'options'>): FleetSetting
 export const guardsData = (text: Pick<UnitText, 'options'>): boolean =>
   describeUnit(text).data.policy.guardsDowngrade && !settingsOf(text).autoRollback
 
+/**
+ * Whether `ReadyTimeoutSec=` spares a living process. `Recover=` answers that for any unit, unless it is `no`. Then the
+ * unit's data does, but a user who allows a rollback wants the deadline.
+ */
+export function mayStartSlowly(text: UnitText): boolean {
+  const { recover } = settingsOf(text)
+  if (recover !== 'no') return recover === 'on-failure'
+  return describeUnit(text).data.policy.mayStartSlowly && guardsData(text)
+}
+
 /** The texts of a group. An instance with a file of its own may have data that its template lacks. */
 type GroupTexts = { readonly text: UnitText; readonly instances: ReadonlyMap<string, UnitText> }
 
