@@ -11,7 +11,7 @@ import { createTestCluster } from '@cluster/testing/internal'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { assert, describe, expect, it, onTestFinished } from 'vitest'
 import { readApplication } from '../src/files/quadlet-files.ts'
-import { fleetctlIn, machines, worldAround } from './world.ts'
+import { advance, fleetctlIn, machines, worldAround } from './world.ts'
 
 const compose = `services:
   web:
@@ -59,6 +59,23 @@ function createDirectory(files: Readonly<Record<string, string>>): string {
 }
 
 describe('a Compose project', () => {
+  it('runs a setup service that nobody awaits once, and reports it as finished', async () => {
+    const services = 'services:\n  web: {image: localhost/web}\n  setup: {image: localhost/setup, depends_on: [web]}\n'
+    const { run, world, cluster } = await open({ 'shop/compose.yaml': services })
+    let runs = 0
+    world.meanwhile = () => {
+      for (const { systemd } of cluster.machines) {
+        if (systemd.runtimeOf('shop-setup.service')?.subState !== 'running') continue
+        systemd.finish('shop-setup.service')
+        runs++
+      }
+    }
+    await run('apply --yes shop/')
+    for (let round = 0; round < 10; round++) await advance(world, 5000)
+    expect(await run('status shop/')).toMatch(/^shop-setup\.service.*finished/m)
+    expect(runs).toBe(1)
+  })
+
   it('runs on one machine, and a changed variable restarts only its service, in one revision with the files', async () => {
     const { run, world, cluster } = await open(project)
     expect(await run('apply --yes -f shop/compose.yaml', 1)).toContain('fleetctl secret init')

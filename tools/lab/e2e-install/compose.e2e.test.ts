@@ -159,6 +159,17 @@ describe.concurrent('on a cluster', () => {
     await sh('fleetctl destroy --yes notes/')
   })
 
+  it('takes the exit status 0 of a setup service for its end, and any other for a failure', async () => {
+    const write = (status: number) =>
+      writeServices('seed', { setup: quick({ entrypoint: ['sh', '-c', `exit ${status}`] }, { MinReadySec: 5 }) })
+    await write(0)
+    await sh('fleetctl apply --yes seed/')
+    expect(await sh('fleetctl status seed/')).toMatch(/^seed-setup\.service.*finished/m)
+    await write(7)
+    expect(await attempt(cluster, 'fleetctl apply --yes seed/')).toMatchObject({ code: 1 })
+    await sh('fleetctl destroy --yes seed/')
+  })
+
   it('refuses a rename of a service or directory that would lose data, and the remedies find it', async () => {
     const write = (folder: string, service: string, mount: string, top: object) => {
       const services = { [service]: quick({ volumes: ['./data:/data', mount] }) }

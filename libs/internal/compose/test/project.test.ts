@@ -60,6 +60,21 @@ it.each<[string, ...string[]]>([
 })
 
 it.each([
+  ['user: a', ['RemainAfterExit=yes', 'Recover=no']],
+  ['restart: on-failure', ['RemainAfterExit=yes', 'Recover=no']],
+  ['restart: always', []],
+  ['ports: [80:80]', []],
+  ['ports: [80:80]\n    restart: no', ['Recover=no']],
+  ['ports: [80:80]\n    restart: on-failure:3', ['Recover=no']],
+  ['healthcheck: {test: check}', []],
+  ['x-fleet: {HealthCheck: tcp}', []],
+  ['user: a\n  b: {image: b, depends_on: [a]}', []],
+])('a service with %j may finish, or is not started again, by %j', (keys, expected) => {
+  const lines = convert(withKeys(keys)).lines('shop-a.container')
+  expect(lines.filter((line) => /^(?:RemainAfterExit|Recover)=/.test(line))).toEqual(expected)
+})
+
+it.each([
   ['imgae: b', 'a has no key imgae; write image'],
   ['extends: b', 'extends is not supported'],
   ['volumes_from: [b]', 'volumes_from is not supported'],

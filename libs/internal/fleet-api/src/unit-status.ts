@@ -105,6 +105,9 @@ function kindOfRun(state: State, unit: Unit): UnitStatusKind {
   if (activeState === 'failed' || byReason === 'failed') return 'failed'
   if (loadState !== 'loaded') return loadState === 'stub' ? 'pulling' : 'failed'
   if (isUnitRunning(state)) {
+    // With `RemainAfterExit=`, the unit of a container stays active after the container has ended.
+    const isOver = subState === 'exited' && health === undefined && unit !== undefined
+    if (isOver && describeUnit(unit).quadletType === 'Container') return 'finished'
     if (health === undefined || health.status === 'passing') return 'running'
     return health.status === 'starting' && health.text === undefined ? 'starting' : 'not-ready'
   }

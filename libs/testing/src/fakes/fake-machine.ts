@@ -288,7 +288,11 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     if (hasEnded(before)) change(name, unit, { activeState: 'activating', subState: 'start' })
     const exit = failure ?? (unitTypeOf(name) === 'service' ? { kind: 'exited', status: 0 } : undefined)
     const result = failure === undefined ? 'success' : failure.kind === 'killed' ? 'signal' : 'exit-code'
-    const states = failure === undefined ? isDead : hasFailed
+    const definition = unit.read?.definition
+    const endsByItself = unit.subState === 'running' && !unit.wasStopped
+    const remains = endsByItself && definition?.kind === 'service' && definition.service.rules.remainAfterExit
+    const afterSuccess = remains ? { activeState: 'active', subState: 'exited' } : isDead
+    const states = failure === undefined ? afterSuccess : hasFailed
     change(name, unit, { ...states, result, exit, mainPid: undefined })
   }
 

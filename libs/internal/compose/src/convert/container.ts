@@ -101,12 +101,16 @@ export function writeContainer(
   )
   writeDependencies(context, target, order)
   writeRestart(context, target, order)
+  const isTask = mayFinish(target, order)
+  // systemd then keeps the unit active after the exit status 0, so that nothing starts it again.
+  if (isTask) unit.add('Service', 'RemainAfterExit', 'yes', at)
+  const limitsRestarts = isTask || /^(?:no|on-failure:\d+)$/.test(service.restart?.text ?? '')
 
   const own = service['x-fleet'] ?? new Map<string, readonly Value[]>()
   const defaults = {
     ...healthSettings(context, target, order),
     // Compose never restarts a container for being unhealthy, and a restart would cut off a long migration.
-    Recover: dataMounts.length > 0 ? 'no' : undefined,
+    Recover: dataMounts.length > 0 || limitsRestarts ? 'no' : undefined,
     // The replicas share a machine. With a smaller budget, a drain, a reboot or a move would wait for good.
     ...(replicasOf(service) !== 1 && { Replicas: `${replicasOf(service)}`, MaxUnavailable: '100%' }),
   }
@@ -197,6 +201,18 @@ function writeOptions({ project, problems }: Context, { service, unit }: Target)
 }
 
 const seconds = (ms: number): number => Math.ceil(ms / 1000)
+
+/**
+ * Whether the exit status 0 means that the service has finished. A Compose file does not mark a setup task, so this is any
+ * service that Compose would not restart then, and that nothing shows to be a server.
+ */
+function mayFinish({ name, service }: Target, { edges }: StartOrder): boolean {
+  const { restart, ports = [], 'x-fleet': own } = service
+  const isKeptRunning = restart?.text === 'always' || restart?.text === 'unless-stopped'
+  const isNeeded = [...edges.values()].flat().some((dependency) => dependency.name === name)
+  const serves = ports.length > 0 || hasHealthTest(service) || own?.has('Port') || own?.has('HealthCheck')
+  return !(isKeptRunning || isNeeded || serves)
+}
 
 function writeRestart({ problems }: Context, { name, service, unit }: Target, { jobs }: StartOrder): void {
   const { restart, stop_grace_period: grace } = service

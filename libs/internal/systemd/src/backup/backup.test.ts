@@ -225,6 +225,8 @@ describe('the pause', () => {
     ['web simple active running', false],
     ['migrate oneshot active exited', false],
     ['db oneshot active exited stop', true],
+    ['db notify active exited stop', false],
+    ['db notify active running stop', true],
   ])('%s is restarted: %s', (row, isRestarted) => {
     expect(unitsToRestart(set, states(row)).length > 0).toBe(isRestarted)
   })

@@ -16,6 +16,8 @@ import { pauseLimit } from './save.ts'
 export type ServiceState = {
   readonly name: string
   readonly isOneshot: boolean
+  /** It has `Type=notify`, so nothing of it runs after its main process has ended. */
+  readonly isNotify: boolean
   readonly activeState: string
   readonly subState: string
   readonly hasExecStop: boolean
@@ -31,6 +33,7 @@ export const parseServiceStates = (output: string): readonly ServiceState[] =>
       return {
         name: read('Id'),
         isOneshot: read('Type') === 'oneshot',
+        isNotify: read('Type') === 'notify',
         activeState: read('ActiveState'),
         subState: read('SubState'),
         hasExecStop: read('ExecStop') !== '',
@@ -53,11 +56,14 @@ export function findObstacle(set: BackupSet, states: readonly ServiceState[], st
   return start && ({ kind: 'start', unit: start.name } satisfies Obstacle)
 }
 
-/** The writers that have to go down. A oneshot that has ended and has nothing to stop, such as a migration, is not run again. */
+/** The writers that have to go down. A service that has ended and has nothing to stop, such as a migration, is not run again. */
 export const unitsToRestart = (set: BackupSet, states: readonly ServiceState[]): readonly string[] =>
   states
     .filter(({ name, activeState }) => set.writers.includes(name) && !['inactive', 'failed'].includes(activeState))
-    .filter(({ isOneshot, subState, hasExecStop }) => !(isOneshot && subState === 'exited' && !hasExecStop))
+    .filter(
+      ({ isOneshot, isNotify, subState, hasExecStop }) =>
+        subState !== 'exited' || !(isNotify || (isOneshot && !hasExecStop)),
+    )
     .map(({ name }) => name)
 
 async function readStates({ set, job, signal }: DataContext): Promise<readonly ServiceState[]> {
