@@ -38,11 +38,10 @@ export function spawnBackup(host: BackupHost, { unit, argv, exit }: FakeProcessR
     const hang = (): void => after(set.pauseMs, () => finish({ kind: 'pause-limit', text: 'restic does not answer' }))
     if (set.mode === 'live') return fault === 'hang' ? hang() : finish()
     if (starting.length > 0) return finish({ kind: 'not-ready', text: `${starting.join(' ')} is not ready` })
+    backups.wantedPauses.add(unit)
     // Like the real program, it waits for the jobs of its own set by itself.
     const isRunning = (name: string): boolean => name !== unit && systemd.runtimeOf(name)?.activeState === 'activating'
-    if (set.units.some(isRunning)) return after(200, lastPass)
-    backups.wantedPauses.add(unit)
-    if (awaitsStep) return after(200, lastPass)
+    if (set.units.some(isRunning) || awaitsStep) return after(200, lastPass)
     for (const name of set.writers) paused.add(name)
     const release = systemd.pause(set.writers, () => fault === 'hang' || after(passMs, finish))
     resume = () => {

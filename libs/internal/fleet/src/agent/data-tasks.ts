@@ -14,6 +14,7 @@ import {
   type DataReport,
   type DataTask,
   type DataTaskResult,
+  isBackupUnit,
   isTransferring,
   knowsRepository,
   type Transfer,
@@ -29,6 +30,7 @@ import { agentTtlSecondsMax } from '../registry/keys.ts'
 import type { AgentContext } from './context.ts'
 import type { ReadUnitHealth } from './health-monitor.ts'
 import { pausedUnitsOf } from './pauses.ts'
+import { isTriggerUnit } from './unit-dependencies.ts'
 
 type Runtimes = ReadonlyMap<string, UnitRuntimeState>
 
@@ -183,7 +185,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       const isHere = view.units.get(job)?.machine === here.machine
       const run = await updateService(job, state, isHere ? record : undefined, runtimes)
       const { activeState, invocationId } = runtimes.get(job) ?? {}
-      const mayAsk = isHere && record?.pausesInStep === true && activeState === 'activating'
+      const mayAsk = isHere && record !== undefined && asksForStep(record) && activeState === 'activating'
       isPolling ||= mayAsk
       const pause = mayAsk && (await dataJobs?.isPauseWanted(job)) ? invocationId : undefined
       await publish(job, state, { run, pause, task }, signal)
@@ -202,6 +204,13 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     },
   }
 }
+
+/**
+ * Whether a run asks the leader for a step. Beside a timer of its own set it asks, but need not wait for the answer: the
+ * handshake only stops that timer, so that the job in the way is not started again at once.
+ */
+const asksForStep = ({ pausesInStep, set }: BackupRecord): boolean =>
+  pausesInStep === true || set.units.some((unit) => isTriggerUnit(unit) && !isBackupUnit(unit))
 
 const failed = (text: string, hint?: string): { readonly failure: DataFailure } => ({
   failure: { kind: 'failed', text: text.slice(0, 2000), hint },

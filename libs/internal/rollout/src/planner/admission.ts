@@ -1,6 +1,8 @@
 /** Decides which of the wanted steps the budgets allow. A step counts in every group that it interrupts. */
+
 import { getOrCreate, groupBy } from '@cluster/prelude'
 import { fitsBudget } from '../budget.ts'
+import { isBackupUnit } from '../data/backup-set.ts'
 import type { StepWait } from '../facts/wait.ts'
 import { groupOf, type QuiesceRequest, type Step } from '../steps.ts'
 import { askToQuiesce, jobsStoppedWith } from './handshake.ts'
@@ -156,8 +158,8 @@ function jobsInTheWay({ cluster }: Round, candidate: Candidate, interrupts: read
   if (!needsHandshake(candidate)) return []
   const moved = movesCompanions ? cluster.companionsOf(step.unit) : []
   const jobs = jobsStoppedWith(cluster, [step.unit, ...interrupts, ...moved], instance.machine)
-  // A backup is itself a job of its set, and queues the starts of the others behind its pause.
-  return step.cause.kind === 'backup' ? jobs.filter(({ unit }) => ![step.unit, ...interrupts].includes(unit)) : jobs
+  // A backup is itself a job of its set.
+  return step.cause.kind === 'backup' ? jobs.filter(({ unit }) => !isBackupUnit(unit)) : jobs
 }
 
 /**

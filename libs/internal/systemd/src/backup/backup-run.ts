@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs'
 import { type BackupOrders, type BackupResult, listedSnapshotsMax, type Snapshot } from '@cluster/rollout'
 import { DataFailureError, failureOf } from './failure.ts'
 import { jobFiles, readJson, writeJson } from './job-files.ts'
-import { waitForStep, waitUntilResumed, waitUntilStoppable, whilePaused } from './pause.ts'
+import { waitForStep, waitUntilResumed, waitUntilStarted, waitUntilStoppable, whilePaused } from './pause.ts'
 import { type DataContext, listSnapshots, restic, resticError, runLocking } from './restic.ts'
 import { discardAbandonedStaging } from './restore.ts'
 import {
@@ -96,7 +96,7 @@ async function save(context: DataContext, earlier: readonly StoredSnapshot[], wa
   const notes: SaveNotes = { volumes: {}, previous: earlier.find(isComplete)?.id, empty: [] }
   const readStarting = (): readonly string[] => readOrders(job)?.starting ?? []
   // A unit that is starting may have yet to create its places.
-  if (set.mode === 'stop') await waitUntilStoppable(context, readStarting)
+  if (set.mode === 'stop') await waitUntilStarted(context, readStarting)
   const { places, skipped: leftOut } = await choosePlaces(context, notes)
   for (const { name, reason } of leftOut) say(`Leaving out ${name}, which ${reason}.`)
   const skipped = leftOut.map(({ name }) => name)
@@ -109,7 +109,7 @@ async function save(context: DataContext, earlier: readonly StoredSnapshot[], wa
   let snapshot: Snapshot | undefined
   try {
     while (snapshot === undefined) {
-      await waitUntilStoppable(context, readStarting)
+      await waitUntilStoppable(context, readStarting, () => wantPause(true))
       wantPause(true)
       await waitForStep(context, () => readOrders(job)?.awaitsStep === true)
       snapshot = await withoutRejected(context, () => saveStopped(context, notes, partial, readStarting))

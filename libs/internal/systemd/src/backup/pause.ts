@@ -22,6 +22,8 @@ export type ServiceState = {
   readonly subState: string
   readonly hasExecStop: boolean
   readonly hasQueuedJob: boolean
+  /** Whether a timer, path or socket starts it. */
+  readonly isTriggered: boolean
 }
 
 export const parseServiceStates = (output: string): readonly ServiceState[] =>
@@ -38,6 +40,7 @@ export const parseServiceStates = (output: string): readonly ServiceState[] =>
         subState: read('SubState'),
         hasExecStop: read('ExecStop') !== '',
         hasQueuedJob: read('Job') !== '',
+        isTriggered: read('TriggeredBy') !== '',
       }
     })
 
@@ -69,18 +72,42 @@ export const unitsToRestart = (set: BackupSet, states: readonly ServiceState[]):
 async function readStates({ set, job, signal }: DataContext): Promise<readonly ServiceState[]> {
   const services = set.units.filter((unit) => unit.endsWith('.service') && unit !== job)
   if (services.length === 0) return []
-  const properties = '--property=Id,Type,ActiveState,SubState,ExecStop,Job'
+  const properties = '--property=Id,Type,ActiveState,SubState,ExecStop,Job,TriggeredBy'
   return parseServiceStates(await runOrThrow(['systemctl', 'show', properties, '--', ...services], signal))
 }
 
 const startWaitMs = 3_600_000
 
-/** Waits until no job of the set runs, and no writer is starting. Throws `not-ready`. */
-export async function waitUntilStoppable(context: DataContext, readStarting: () => readonly string[]): Promise<void> {
-  const { set, clock, signal, say } = context
+/**
+ * Waits until the units have had the time to create their places. Throws `not-ready`. The job of a timer may never rest,
+ * and its places are optional, so it is not waited for.
+ */
+export const waitUntilStarted = (context: DataContext, readStarting: () => readonly string[]): Promise<void> =>
+  waitForNoObstacle(context, async () => {
+    const states = (await readStates(context)).filter(({ isOneshot, isTriggered }) => !(isOneshot && isTriggered))
+    return findObstacle(context.set, states, readStarting())
+  })
+
+/**
+ * Waits until no job of the set runs, and no writer is starting. Throws `not-ready`.
+ * @param onJob called while a job is in the way, so that the caller can have its timer stopped
+ */
+export const waitUntilStoppable = (
+  context: DataContext,
+  readStarting: () => readonly string[],
+  onJob: () => void,
+): Promise<void> =>
+  waitForNoObstacle(context, async () => {
+    const obstacle = findObstacle(context.set, await readStates(context), readStarting())
+    if (obstacle?.kind === 'job') onJob()
+    return obstacle
+  })
+
+async function waitForNoObstacle(context: DataContext, look: () => Promise<Obstacle | undefined>): Promise<void> {
+  const { clock, signal, say } = context
   let last: (Obstacle & { readonly sinceMs: number }) | undefined
   for (;;) {
-    const obstacle = findObstacle(set, await readStates(context), readStarting())
+    const obstacle = await look()
     if (obstacle === undefined) return
     const { kind, unit } = obstacle
     if (unit !== last?.unit || kind !== last.kind)
