@@ -140,10 +140,13 @@ async function bundleTypes(): Promise<void> {
   delete require.cache[require.resolve('typescript')]
   const { rollup }: typeof import('rollup') = require('rollup')
   const { dts }: typeof import('rollup-plugin-dts') = require('rollup-plugin-dts')
-  const resolveId = (specifier: string, importer = ''): string =>
-    declarationOf(sources.get(specifier) ?? resolve(dirname(importer.replace(emitted, libs)), specifier))
+  const resolveId = (specifier: string, importer?: string): string =>
+    importer === undefined
+      ? specifier
+      : declarationOf(sources.get(specifier) ?? resolve(dirname(importer.replace(emitted, libs)), specifier))
   const bundle = await rollup({
-    input: Object.fromEntries(Object.entries(entries).map(([name, source]) => [name, resolve(source)])),
+    // With a source file as its input, the plugin would compile the whole program again.
+    input: Object.fromEntries(Object.entries(entries).map(([name, source]) => [name, declarationOf(resolve(source))])),
     external: (specifier) => !isOurs(specifier),
     treeshake: { moduleSideEffects: false },
     plugins: [{ name: 'emitted-declarations', resolveId }, dts()],
