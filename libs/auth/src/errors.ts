@@ -1,7 +1,9 @@
 import { ClusterError, createArgumentChecker, isClusterError } from '@cluster/prelude'
 
-/** The code of `AuthError`: an argument is missing, unknown or has the wrong type. The message names it. */
-export type AuthErrorCode = 'auth/invalid-argument'
+/** The code of `AuthError`. */
+export type AuthErrorCode =
+  /** An argument of a check of access is missing, unknown or has the wrong type; the message names it. */
+  'auth/invalid-argument'
 
 /** A mistake of the calling program. A denied access is a result, not an error. */
 export class AuthError extends ClusterError<AuthErrorCode> {

@@ -2,7 +2,7 @@ import { ClusterError, isClusterError } from '@cluster/prelude'
 
 /** The codes of `PkiError`. */
 export type PkiErrorCode =
-  /** An argument is missing, unknown or has the wrong type; the message names it. */
+  /** An argument of a function for certificates is missing, unknown or has the wrong type; the message names it. */
   | 'pki/invalid-argument'
   /** A certificate, request, CRL or key cannot be parsed. */
   | 'pki/malformed'

@@ -4,7 +4,7 @@ import type { MemberRejectionReason } from './transport/peers.ts'
 
 /** The error codes of a member. Errors of its directory have codes that begin with `wal/`, those of its port with `http/`. */
 export type ReplicaErrorCode =
-  /** An argument is missing, unknown or has the wrong type; the message names it. */
+  /** An argument of `openReplica` or of a replica is missing, unknown or has the wrong type; the message names it. */
   | 'replica/invalid-argument'
   /** This replica has run before, and its data directory is empty or outdated. */
   | 'replica/lost-log'

@@ -16,7 +16,7 @@ export type SubnetErrorCode =
   | AllocationErrorCode
   /** The network is invalid, or the prefix length does not fit it. */
   | 'subnet/bad-network'
-  /** An argument is missing, unknown or has the wrong type; the message names it. */
+  /** An argument of a function for subnets is missing, unknown or has the wrong type; the message names it. */
   | 'subnet/invalid-argument'
   /** The store has another network or subnet length than the caller asked for. Nothing was written. */
   | 'subnet/config-mismatch'

@@ -2,17 +2,15 @@
 
 import { type ArgumentRule, ClusterError, createArgumentChecker } from '@cluster/prelude'
 
-/**
- * `testing/invalid-argument`: the message names the argument. `testing/timeout`: a call was still waiting after 30 minutes
- * of virtual time.
- */
-export class TestingError extends ClusterError<'testing/invalid-argument' | 'testing/timeout'> {
-  override readonly name = 'TestingError'
+type TestingErrorCode =
+  /** An argument of a simulated cluster, store or clock is missing, unknown or invalid; the message names it. */
+  | 'testing/invalid-argument'
+  /** A call was still waiting after 30 minutes of virtual time. */
+  | 'testing/timeout'
 
-  /** `instanceof` goes by the name, because each entry of the built package has its own copy of this class. */
-  static override [Symbol.hasInstance](value: unknown): value is TestingError {
-    return value instanceof Error && value.name === 'TestingError'
-  }
+/** A wrong argument, or a call that does not end in virtual time. */
+export class TestingError extends ClusterError<TestingErrorCode> {
+  override readonly name = 'TestingError'
 }
 
 export const checkArgument = createArgumentChecker((message) => new TestingError('testing/invalid-argument', message))

@@ -1,7 +1,7 @@
 /** This machine's membership in a network: the kernel objects it owns and the attributes it publishes. Pure. */
 
-import { routeProtocol } from '@cluster/net-state'
 import type { NetworkState, OwnedDevice, OwnershipRules } from '@cluster/net-state'
+import { routeProtocol } from '@cluster/net-state'
 import { type LeaseAttributes, type NetworkConfig, parseIp4 } from '@cluster/subnet'
 import { formatNet4, type Keyspace, toIp4 } from '@cluster/subnet/internal'
 import type { Backend } from './backends/backend.ts'

@@ -1,7 +1,7 @@
 /** Reads the previous run's subnet and network from the subnet file. */
 
-import { routeProtocol } from '@cluster/net-state'
 import type { NetworkState } from '@cluster/net-state'
+import { routeProtocol } from '@cluster/net-state'
 import type { Net4, Subnet } from '@cluster/subnet'
 import { formatNet4, parseEnvFile, parseNet4, parsePreviousSubnet } from '@cluster/subnet/internal'
 import { FlannelError } from './errors.ts'

@@ -6,13 +6,13 @@
  * @see docs/decisions/020-at-most-one.md
  */
 
-import { escapeSpecifiers } from '@cluster/unit-file/internal'
 import { createHash } from 'node:crypto'
 import { chmodSync, existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import type { Clock } from '@cluster/prelude'
 import type { AtMostOneSettings } from '@cluster/unit-file/internal'
+import { escapeSpecifiers } from '@cluster/unit-file/internal'
 import {
   appendedBlockMarker,
   type FencingDeadline,

@@ -1,6 +1,5 @@
 /** Runs the commands of `fleetctl exec` and `fleetctl run`, each in a companion unit (session-unit.ts). */
 
-import { escapeVariables } from '@cluster/unit-file/internal'
 import { execFile, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -8,6 +7,7 @@ import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import { createSerialQueue } from '@cluster/prelude'
+import { escapeVariables } from '@cluster/unit-file/internal'
 import {
   SystemdError,
   sessionMarks,

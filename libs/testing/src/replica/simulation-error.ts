@@ -3,12 +3,12 @@ import { ClusterError } from '@cluster/prelude'
 /** What a check has found. */
 export type Finding = { readonly message: string; readonly hint: string; readonly cause?: unknown }
 
-type TestingErrorCode =
+type SimulationErrorCode =
   /** A simulation of your state machine has failed a check. The error's `seed` reproduces the run. */
   'testing/simulation-failed'
 
 /** The error `testing/simulation-failed`. Its message has the seed; `cause` is what your code threw, if anything. */
-export class ReplicaSimulationError extends ClusterError<TestingErrorCode> {
+export class ReplicaSimulationError extends ClusterError<SimulationErrorCode> {
   override readonly name = 'ReplicaSimulationError'
   /** Reproduces the run, together with the same options. */
   readonly seed: number

@@ -1,6 +1,7 @@
 /** Generates the unit that ships local files to a machine: a shell script, passed as standard input, writes them. */
-import { hashRenderedUnit } from '../fleet/unit-hash.ts'
+
 import { isPathWithin } from '@cluster/prelude'
+import { hashRenderedUnit } from '../fleet/unit-hash.ts'
 
 /** The permission bits, and the numeric `UID:GID`. Without an owner, the file belongs to root. */
 type Attributes = { readonly mode?: number | undefined; readonly owner?: string | undefined }

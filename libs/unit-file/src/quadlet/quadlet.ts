@@ -2,10 +2,11 @@
  * The state of one Quadlet file during translation, with helpers to read its values and build its service. Rules:
  * docs/rules/quadlet.md §3.
  */
-import { ensureSection, findSection, type QuadletLine, type Section } from './sections.ts'
-import { type QuadletErrorKind, type QuadletProblem, type QuadletWarningKind } from './problem.ts'
-import { splitWords } from '../syntax/words.ts'
+
 import { valueOr } from '@cluster/prelude'
+import { splitWords } from '../syntax/words.ts'
+import type { QuadletErrorKind, QuadletProblem, QuadletWarningKind } from './problem.ts'
+import { ensureSection, findSection, type QuadletLine, type Section } from './sections.ts'
 
 /** Facts about the machines that will run the services. All are optional. */
 export type TranslateOptions = {

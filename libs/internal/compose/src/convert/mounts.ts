@@ -1,7 +1,7 @@
 /** Converts a service's `volumes`, `secrets` and `configs`. */
-import { escapeExpansions } from '@cluster/unit-file/internal'
+
 import { isPathWithin } from '@cluster/prelude'
-import { canHoldData } from '@cluster/unit-file/internal'
+import { canHoldData, escapeExpansions } from '@cluster/unit-file/internal'
 import { joinPath, readBytes, resolvePath } from '../directory.ts'
 import type { Mount } from '../load/mounts.ts'
 import type { FileDefinition, Service } from '../load/schema.ts'

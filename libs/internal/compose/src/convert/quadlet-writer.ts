@@ -2,13 +2,19 @@
  * Writes one Quadlet file. A value passes through Quadlet's parser and then systemd's, and must arrive unchanged. Values
  * that must not be in the text go into secrets of the file's own, from which systemd or podman reads them.
  */
-import { escapeExpansions } from '@cluster/unit-file/internal'
-import { hasPasswordVariable, isPassword, type Part, splitCommand, splitSetting } from './passwords.ts'
-import { addSecret, type Context } from './context.ts'
-import { type Value } from '../value.ts'
-import { type Place } from '../problem.ts'
-import { fileSetsDirectory, isHostVariable, quoteWord, secretsPlaceholder } from '@cluster/unit-file/internal'
+
 import { getOrCreate } from '@cluster/prelude'
+import {
+  escapeExpansions,
+  fileSetsDirectory,
+  isHostVariable,
+  quoteWord,
+  secretsPlaceholder,
+} from '@cluster/unit-file/internal'
+import type { Place } from '../problem.ts'
+import type { Value } from '../value.ts'
+import { addSecret, type Context } from './context.ts'
+import { hasPasswordVariable, isPassword, type Part, splitCommand, splitSetting } from './passwords.ts'
 
 export type QuadletWriter = ReturnType<typeof createQuadletWriter>
 

@@ -1,7 +1,7 @@
 /** The directory that a revision is built from. Only the files that units need are read. */
 
-import { isSkippedName } from '@cluster/unit-file/internal'
 import { listDirectories, ok, type Result } from '@cluster/prelude'
+import { isSkippedName } from '@cluster/unit-file/internal'
 
 /** Why a file cannot be used, and what to do. */
 export type FileRefusal = { readonly why: string; readonly remedy: string }
