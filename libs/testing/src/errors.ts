@@ -11,6 +11,11 @@ type TestingErrorCode =
 /** A wrong argument, or a call that does not end in virtual time. */
 export class TestingError extends ClusterError<TestingErrorCode> {
   override readonly name = 'TestingError'
+
+  /** `instanceof` goes by the name, because each entry of the built package has its own copy of this class. */
+  static override [Symbol.hasInstance](value: unknown): value is TestingError {
+    return value instanceof Error && value.name === 'TestingError'
+  }
 }
 
 export const checkArgument = createArgumentChecker((message) => new TestingError('testing/invalid-argument', message))

@@ -5,17 +5,6 @@ class StoreError extends ClusterError<'store/gone' | 'store/full'> {
   override readonly name = 'StoreError'
 }
 
-describe('instanceof', () => {
-  const copyOf = (name: string) => Object.assign(new Error('m'), { name, code: 'store/gone', hint: undefined })
-  it('accepts an error of the same class from another bundle', () =>
-    expect(copyOf('StoreError')).toBeInstanceOf(StoreError))
-  it('accepts an error of a subclass', () => expect(new StoreError('store/gone', 'm')).toBeInstanceOf(ClusterError))
-  it.each([[copyOf('OtherError')], [new ClusterError('store/gone', 'm')], [{ name: 'StoreError' }], [null]])(
-    'refuses %s',
-    (other) => expect(other instanceof StoreError).toBe(false),
-  )
-})
-
 describe('isClusterError', () => {
   const error = new StoreError('store/gone', 'the store is gone')
   it('knows a cluster error by its code', () => expect(isClusterError(error, 'store/gone')).toBe(true))

@@ -24,19 +24,6 @@ export class ClusterError<Code extends string = string> extends Error {
     this.code = code
     this.hint = hint
   }
-
-  /**
-   * Each public package has its own copy of these classes, so `instanceof` also accepts an error of a copy: the store of
-   * `@cluster/kv-server` throws the `KvError` of `@cluster/kv`.
-   */
-  static override [Symbol.hasInstance](error: unknown): boolean {
-    // biome-ignore lint/complexity/noThisInStatic: `this` is the subclass on the right of `instanceof`
-    const { name, prototype } = this
-    if (error !== null && typeof error === 'object' && Object.prototype.isPrototypeOf.call(prototype, error))
-      return true
-    // A bundler may add an underscore or a number to the name of a class.
-    return isClusterError(error) && error.name === name.replace(/^_|\d+$/g, '')
-  }
 }
 
 /** Whether `error` is a `ClusterError`, with `code` if one is given. Works even if this package is installed twice. */
