@@ -201,13 +201,14 @@ describe('apply', () => {
     expect([(await typeRemedy(world, downgrade)).exit, running(world)]).toEqual([0, ['db db']])
   })
 
-  it('names the database that has kept a failed revision, and the advised rollback leaves it there', async () => {
+  it('names the database that has kept a failed revision, and a rollback leaves it there', async () => {
     const world = await deployed({ 'shop/db.service': db(), 'shop/web@.service': web('web', 'StartAfter=db.service') })
     world.files.set('shop/db.service', db('newer')).set('shop/web@.service', web('dies', 'StartAfter=db.service'))
     await type(world, 'apply --yes shop/')
     const { stdout: status } = await type(world, 'status')
     expect(status).toContain('db.service: not rolled back')
-    const { exit, stdout } = await typeRemedy(world, /.*stay with.*/.exec(status)?.[0] ?? '')
+    expect(status).toContain('fleetctl apply --retry shop/')
+    const { exit, stdout } = await type(world, 'rollback --yes shop/')
     expect([exit, running(world)]).toEqual([0, ['db newer', 'web@1 web', 'web@2 web']])
     expect((await typeRemedy(world, stdout)).stdout).toContain('DOWNGRADE')
     expect(running(world)).toContain('db db')

@@ -188,7 +188,7 @@ describe('a backup fails, and leaves no snapshot', () => {
 
   it('if it is killed in its pause: the units start again, and were only ever paused', async () => {
     await hangInPause()
-    await untilSucceeds(cluster, 'm1', 'test "$(fleetctl list-units 2>&1 | grep -c paused)" = 2')
+    await untilSucceeds(cluster, 'm1', 'test "$(fleetctl list-units 2>&1 | grep -c "paused for its backup")" = 2')
     expect((await attempt(cluster, 'fleetctl status')).output).not.toMatch(
       /^(counter|files)\.service.* (stopped|failed|not running)/m,
     )

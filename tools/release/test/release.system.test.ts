@@ -98,8 +98,8 @@ it('the same command completes a release that failed between two packages', asyn
   // The registry that the user has configured for the scope must not get the packages.
   appendFileSync(registry.env.npm_config_userconfig, '@acme:registry=http://127.0.0.1:1/\n')
   const env = { ...registry.env, DESTINATION: registry.url }
-  await expect(runProgram(repository, command, { ...env, FAIL: 'acme-app-0.2.0.tgz' })).rejects.toThrow(
-    /published @acme\/base@0\.2\.0.*run the same command again/s,
+  await expect(runProgram(repository, command, { ...env, FAIL: 'acme-base-0.2.0.tgz' })).rejects.toThrow(
+    /published @acme\/app@0\.2\.0.*run the same command again/s,
   )
   repository.takeCalls()
   expect(await runProgram(repository, command, env)).toContain('Published 0.2.0')
@@ -117,7 +117,7 @@ it('the same command completes a release that failed between two packages', asyn
 
   git('commit', '--amend', '--message', 'another commit')
   git('tag', '--force', 'v0.2.0')
-  await expect(runProgram(repository, command, env)).rejects.toThrow('@acme/base@0.2.0 from another commit')
+  await expect(runProgram(repository, command, env)).rejects.toThrow('@acme/app@0.2.0 from another commit')
 })
 
 it('a release is pushed after origin has moved, and the workflow publishes it with provenance', async () => {
@@ -155,7 +155,7 @@ it('a release is pushed after origin has moved, and the workflow publishes it wi
       cwd: root,
       env: { ...repository.env, ...workflow, ...more },
     })
-  const publish = ['base', 'app'].map((name) => `npm publish acme-${name}-0.1.0.tgz --provenance=true`)
+  const publish = ['app', 'base'].map((name) => `npm publish acme-${name}-0.1.0.tgz --provenance=true`)
   const upload = `gh release upload v0.1.0 --clobber SHA256SUMS apt.tar cluster-0.1.0.cdx.json cluster_0.1.0_amd64.deb cluster_0.1.0_arm64.deb`
   await expect(publishJob({ FAIL: 'upload' })).rejects.toThrow('code 1')
   const create = 'gh release create v0.1.0 --draft --verify-tag --title 0.1.0'

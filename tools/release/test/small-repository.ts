@@ -49,10 +49,7 @@ const files = {
   LICENSE: 'A licence\n',
   'CHANGELOG.md': '# Changelog\n\n## 0.1.0 — unreleased\n\n- The [first](libs/base) of `@cluster/base`.\n',
   'examples/one/package.json': json({ dependencies: { '@cluster/app': '^0.1.0' } }),
-  ...packageFiles('libs/app', "export { answer } from '@cluster/base'\n", {
-    exports,
-    dependencies: { '@cluster/base': '0.1.0' },
-  }),
+  ...packageFiles('libs/app', 'export const answer = 42\n', { exports, devDependencies: { '@cluster/base': '0.1.0' } }),
   ...packageFiles('libs/base', 'export const answer = 42\n', { exports }),
   ...packageFiles('apps/tool', '', { private: true }),
   'apps/tool/src/version.ts': "export const version = '0.1.0'\nexport const etcdVersion = '2.3.8'\n",

@@ -13,7 +13,10 @@ const backupsOf = ({ directory }: TestMachine): readonly string[] =>
     : []
 
 it('a backup has the store and the CA, and shows neither without its key', async () => {
-  const first = await createTestCluster().found()
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  // The CA's loop records the founder, with its address, one pass after the founder has reported its certificate.
+  await until(async () => (await cluster.kv.range('/')).entries.some(({ key }) => key.endsWith('/issued/m1')))
   const [file, { backupKey, signer }] = [await backupText(first.member), await first.authority.keyring()]
   const { store, keyring, members } = await decodeBackup(sourceOf(file), `# a comment\n${backupKey}\n`, 1)
   expect([await Readable.from(store.parts).map(String).toArray(), store.index, members]).toEqual([

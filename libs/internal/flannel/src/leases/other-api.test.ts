@@ -1,5 +1,5 @@
 import { KvError } from '@cluster/kv'
-import { silentLogger } from '@cluster/prelude'
+import { createHandle, silentLogger } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it, vi } from 'vitest'
 import { createOtherApiGuard } from './other-api.ts'
@@ -19,7 +19,8 @@ async function open(v3Keys: readonly string[] | Error, isApiNamed = false) {
     kv: v2,
     api: () => 'v2',
     isApiNamed,
-    connect: async (api) => ({ v2, v3 })[api],
+    // Each call gets a client of its own, which the guard closes.
+    connect: async (api) => ({ range: (...args) => ({ v2, v3 })[api].range(...args), ...createHandle(async () => {}) }),
     prefix,
     endpointsOption: '-etcd-endpoints',
     clock,
