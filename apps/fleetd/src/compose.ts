@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import { Worker } from 'node:worker_threads'
+import { createDataJobs } from '@cluster/backup'
 import {
   createProcessMetrics,
   createSystemdNotifier,
@@ -31,7 +32,6 @@ import {
   readProcessJournal,
 } from '@cluster/supervisor'
 import {
-  createDataJobs,
   type DbusUnitManager,
   openDbusUnitManager,
   readJournal,

@@ -2,9 +2,9 @@
 import { once } from 'node:events'
 import { hostname } from 'node:os'
 import { createInterface } from 'node:readline'
+import { failureOf, runBackup, runResticForOperator, runTask } from '@cluster/backup'
 import { systemClock as clock } from '@cluster/prelude'
 import type { DataFailure, DataTask } from '@cluster/rollout'
-import { failureOf, runBackup, runResticForOperator, runTask } from '@cluster/systemd'
 import { version } from './version.ts'
 
 const usage = `Usage: fleet-data restic ENVIRONMENT-FILE ARGUMENT...

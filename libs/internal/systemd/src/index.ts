@@ -6,11 +6,6 @@
  * @packageDocumentation
  */
 
-export { runBackup } from './backup/backup-run.ts'
-export { createDataJobs } from './backup/data-jobs.ts'
-export { failureOf } from './backup/failure.ts'
-export { runResticForOperator } from './backup/restic.ts'
-export { runTask } from './backup/task-run.ts'
 export { type DbusUnitManager, type DbusUnitManagerOptions, openDbusUnitManager } from './dbus-unit-manager.ts'
 export { readBootId, readMachineId } from './host.ts'
 export { readHostUnits, takeOverHostUnit } from './host-units.ts'

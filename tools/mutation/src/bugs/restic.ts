@@ -1,7 +1,7 @@
 /** Bugs against the promises of `fleet-data`, which runs restic on the machines. */
 import type { PlantedBug } from '../planted-bug.ts'
 
-const source = 'libs/internal/systemd/src/backup'
+const source = 'libs/internal/backup/src'
 const [readme, tests] = ['libs/internal/systemd/README.md', `${source}/backup.test.ts`]
 
 export const resticBugs: readonly PlantedBug[] = [
