@@ -39,6 +39,9 @@ const pieces = [
   [run('--volumes-from store'), 'unnamed:store'],
   ['ExecStartPre=/usr/bin/podman kube play /srv/db.yaml', 'unnamed:kube'],
   ['ExecStartPre=/usr/bin/docker compose -f /srv/stack.yml up -d', 'unnamed:compose'],
+  ['ExecStartPre=/usr/bin/docker stack deploy -c /srv/stack.yml shop', 'unnamed:stack'],
+  ['ExecStartPre=/usr/bin/env ${ENGINE} run -v chosen:/data localhost/init:1', 'unnamed:${ENGINE}'],
+  ['ExecStartPre=/usr/bin/podman run --rootfs /srv/root /bin/init', 'path:/srv/root'],
 ] as const
 
 type Piece = (typeof pieces)[number]

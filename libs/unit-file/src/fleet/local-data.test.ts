@@ -38,6 +38,15 @@ it.each([
   ['ExecStart=/usr/bin/podman kube play --replace /srv/a.yaml', ['volumes of its Kubernetes YAML']],
   ['ExecStartPre=podman --log-level=info play kube a.yaml', ['volumes of its Kubernetes YAML']],
   ['ExecStart=/usr/bin/podman kube play a.yaml\nX-KubeVolumes=none', []],
+  [`Environment=DOCKER=/usr/bin/docker\nExecStart=/usr/bin/env \${DOCKER} run -v db:/data db:1`, ['volume db']],
+  [`ExecStart=/bin/sh -c 'exec "$$ENGINE" run -v db:/data db:1'`, ['mounts of $$ENGINE']],
+  [`ExecStart=/bin/sh -c '\${ENGINE:-docker} compose up'`, ['mounts of ${ENGINE:-docker}']],
+  [`ExecStart=/bin/sh -c '$NPM run serve'`, []],
+  ['ExecStart=/usr/bin/podman run --rootfs /srv/root /bin/db', ['/srv/root']],
+  ['ExecStart=/usr/bin/podman run --rootfs /srv/root:O /bin/db', []],
+  ['ExecStart=/usr/bin/podman run --read-only --rootfs /srv/root /bin/db', []],
+  ['ExecStart=/usr/bin/docker stack deploy -c a.yaml shop', ['volumes of its Swarm stack']],
+  ['ExecStop=/usr/bin/docker stack rm shop', []],
 ])('finds the data of %j', (lines, expected) => expect(dataOf(lines)).toEqual(expected))
 
 const resolved = (name: string, lines: string) =>

@@ -53,7 +53,7 @@ const dataKinds: readonly (readonly [readonly string[], (value: string, unit: Un
     ['ReadWritePaths', 'ReadWriteDirectories'],
     (value) => pathsOf(value).flatMap((path) => (isLogOrCache(path) ? [] : mountedData(path))),
   ],
-  [commandKeys, (command, unit) => (mayRunContainers(command) ? commandData(withClientsApart(command), unit) : [])],
+  [commandKeys, (command, unit) => commandData(command, unit)],
 ]
 
 /** Sandboxed units list their logs and caches in `ReadWritePaths=` too. */
@@ -66,12 +66,41 @@ const pathsOf = (value: string): readonly string[] =>
 const withClientsApart = (command: string): string =>
   command.replace(/[;&|(`](?=[\w/]*(?:docker|podman|nerdctl)[\s-])/g, '$& ')
 
-const commandData = (command: string, unit: Unit): readonly Found[] => [
-  ...findContainerRunCommands(command, ['run', 'create']).flatMap((run) => containerData(run, unit.variables)),
+/** A variable that stands where a client would: `${DOCKER} run`, `"$ENGINE" compose up`. */
+const clientVariable = /\$\$?(?:\w+|\{[^}]+\})(?=\\?["']?\s+(?:run|create|compose|stack|kube)\s)/g
+
+/** The data of one command. If only the machine knows the client, it also decides which engine has the volumes. */
+function commandData(command: string, unit: Unit): readonly Found[] {
+  const { isKnown, expand } = unit.variables
+  const unknown = command.match(clientVariable)?.find((variable) => !isKnown(variable))
+  const named = command.replace(clientVariable, (variable) => (isKnown(variable) ? expand(variable) : 'podman'))
+  const found = mayRunContainers(named) ? clientData(withClientsApart(named), unit) : []
+  return unknown === undefined || found.length === 0 ? found : [{ opaque: unknown, text: `mounts of ${unknown}` }]
+}
+
+const clientData = (command: string, unit: Unit): readonly Found[] => [
+  ...findContainerRunCommands(command, ['run', 'create']).flatMap((run) => [
+    ...containerData(run, unit.variables),
+    ...rootDirectoryData(run),
+  ]),
   ...kubeData(command, unit),
   ...composeData(command),
+  ...stackData(command),
   ...existingContainerData(command, unit),
 ]
+
+/** With podman's `--rootfs`, the container writes to the directory that stands for its image, unless that is an overlay. */
+function rootDirectoryData({ options, image }: ContainerRunCommand): readonly Found[] {
+  const hasFlag = (flag: string): boolean => options.includes(flag) || options.includes(`${flag}=true`)
+  return hasFlag('--rootfs') && !hasFlag('--read-only')
+    ? mountedData(writableVolumeSource(image.replace(/:|$/, ':/:')))
+    : []
+}
+
+function stackData(command: string): readonly Found[] {
+  const deploys = findContainerRunCommands(command, ['stack']).some(({ image }) => /^(?:deploy|up)$/.test(image))
+  return deploys ? [{ opaque: 'stack', text: 'volumes of its Swarm stack' }] : []
+}
 
 /** `apply` writes `X-KubeVolumes=none` if it has seen that the YAML has no volumes. */
 function kubeData(command: string, { options }: Unit): readonly Found[] {
