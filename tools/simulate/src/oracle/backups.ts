@@ -88,12 +88,16 @@ export async function checkTransfersEnd(observation: Observation, repairedMs: nu
     const { unit = '', transfer, units = [] } = entry.backup ?? {}
     if (transfer === undefined || nowMs() - Math.max(transfer.sinceMs, repairedMs) < phaseMsMax) continue
     const { kind, phase, to } = transfer
-    const hasJob = processes.some(
-      (each) => each.isJob && units.includes(each.unit) && (each.endMs ?? Infinity) > nowMs() - phaseMsMax,
+    // The time of a task counts from the end of the jobs, and of the servers that use their `TimeoutStopSec=`.
+    const waitsForProcess = processes.some(
+      (each) =>
+        (each.isJob || each.stopMs !== undefined) &&
+        units.includes(each.unit) &&
+        (each.endMs ?? Infinity) > nowMs() - phaseMsMax,
     )
     if (isTransferring(entry)) {
       const hasMachine = phase === 'switch' || isConnected(observation, findMachine(observation, to))
-      if (phase !== 'admission' && !hasJob && hasMachine)
+      if (phase !== 'admission' && !waitsForProcess && hasMachine)
         report('settling', 'transfer-stays', `the ${kind} of ${unit} stays in the phase ${phase}`)
       continue
     }

@@ -34,7 +34,7 @@ export type Outputs = {
     readonly name: string
     readonly instances: readonly { readonly unit: string; readonly machineId: string; readonly isServing: boolean }[]
   }[]
-  readonly events: readonly { readonly time: string; readonly fact: EventFact }[]
+  readonly events: readonly { readonly time: string; readonly machine: string | null; readonly fact: EventFact }[]
   readonly engine: { readonly machine: string | null }
   readonly brake: { readonly held: number | boolean }
   readonly reboot: readonly { readonly waitsFor?: object }[]

@@ -86,9 +86,11 @@ async function verifyMoves(
     if (expected === actual || (move?.dependsOn !== undefined && actual !== undefined)) continue
     // The brake lets the units of the first lost machine go, if the engine notices that loss by itself.
     const mayGoFirst = prediction.held?.some((each) => each.unit === unit && each.dependsOn === 'order-of-losses')
-    // It then holds the units of the other machines. If those have none, there is nothing to hold.
+    // It then holds the units of the other machines. If those have none, the events must show that order.
     const isRestEmpty = new Set(prediction.held?.map((each) => each.from)).size === 1
-    if (mayGoFirst && (isRestEmpty || (await wait(queryJson(operator, 'brake')))?.held)) continue
+    const isExplained = async () =>
+      (await queryJson(operator, 'brake'))?.held || (isRestEmpty && (await wasLostFirst(operator, from, beganMs)))
+    if (mayGoFirst && (await wait(isExplained()))) continue
     const cause =
       actual === undefined
         ? `${kind}-moves-less`
@@ -101,6 +103,14 @@ async function verifyMoves(
       `${unit} was to move to ${expected ?? 'no machine'}, and has moved to ${actual ?? 'none'}`,
     )
   }
+}
+
+/** Whether the leader has noticed the loss of one of these machines strictly before that of any other. */
+async function wasLostFirst(operator: Operator, names: readonly string[], sinceMs: number): Promise<boolean> {
+  const [first, second] = ((await queryJson(operator, 'events')) ?? []).filter(
+    ({ fact, time }) => fact.kind === 'lost' && Date.parse(time) >= sinceMs,
+  )
+  return names.includes(findMachine(operator, first?.machine)?.name ?? '') && first?.time !== second?.time
 }
 
 /** A successful `apply` stops exactly the servers that `diff` has said it would restart or remove. */

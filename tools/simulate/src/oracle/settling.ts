@@ -86,11 +86,13 @@ export async function checkSettles(operator: Operator): Promise<void> {
 
 /** Gives whether the cluster has come to rest. If it has not, `status` must report a problem. */
 async function settle(operator: Operator): Promise<boolean> {
-  const { nowMs, processes, commands, wait, report } = operator
+  const { nowMs, machines, processes, commands, wait, report } = operator
   const beganMs = nowMs()
   while (!(await waitForRest(operator, troubledMsMax))) {
     if (await hasLastingTrouble(operator)) return false
-    const changedMs = Math.max(beganMs, ...processes.filter(({ isJob }) => !isJob).map(lastChangeMs))
+    // A machine without servers changes no process when it reboots, but its return is progress too.
+    const returnsMs = machines.filter(({ outage }) => outage === undefined).map(({ unreachableMs }) => unreachableMs)
+    const changedMs = Math.max(beganMs, ...returnsMs, ...processes.filter(({ isJob }) => !isJob).map(lastChangeMs))
     // The step of a job that its timer starts again at once ends only with `ReadyTimeoutSec=`.
     const timed = processes.filter(({ isJob, endMs }) => !isJob || endMs === undefined)
     const isEnding = processes.some(
