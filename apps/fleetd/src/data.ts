@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { hostname } from 'node:os'
 import { createInterface } from 'node:readline'
-import { failureOf, runBackup, runResticForOperator, runTask } from '@cluster/backup'
+import { failureOf, machinePorts, runBackup, runResticForOperator, runTask } from '@cluster/backup'
 import { systemClock as clock } from '@cluster/prelude'
 import type { DataFailure, DataTask } from '@cluster/rollout'
 import { version } from './version.ts'
@@ -11,7 +11,7 @@ const usage = `Usage: fleet-data restic ENVIRONMENT-FILE ARGUMENT...
 Runs restic with the variables of a restic.env. fleetd uses the commands "backup" and "task".`
 
 const stop = new AbortController()
-const common = { clock, signal: stop.signal, hostName: hostname() }
+const common = { ...machinePorts, clock, signal: stop.signal, hostName: hostname() }
 
 function report({ text, hint }: DataFailure): number {
   console.error(hint === undefined ? text : `${text}\n${hint}`)

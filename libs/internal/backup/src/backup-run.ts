@@ -2,12 +2,13 @@
 import { rmSync } from 'node:fs'
 import { type BackupOrders, type BackupResult, listedSnapshotsMax, type Snapshot } from '@cluster/rollout'
 import { DataFailureError, failureOf } from './failure.ts'
-import { jobFiles, readJson, writeJson } from './job-files.ts'
+import { filesOf, readJson, writeJson } from './job-files.ts'
 import { waitForStep, waitUntilResumed, waitUntilStarted, waitUntilStoppable, whilePaused } from './pause.ts'
-import { type DataContext, listSnapshots, restic, resticError, runLocking } from './restic.ts'
+import type { DataContext } from './ports.ts'
 import { discardAbandonedStaging } from './restore.ts'
 import {
   choosePlaces,
+  listSnapshots,
   markChanged,
   pauseLimit,
   RejectedSnapshotError,
@@ -22,8 +23,8 @@ const ordersWaitMs = 30_000
 
 /** Backs up the set that the agent has named for this job, and writes the result for the agent, also after a failure. */
 export async function runBackup(given: Omit<DataContext, 'set'>): Promise<BackupResult> {
-  const { job, clock, say } = given
-  const files = jobFiles(job)
+  const { clock, say } = given
+  const files = filesOf(given)
   const finish = (outcome: Omit<BackupResult, 'endedAtMs'>): BackupResult => {
     const result = { ...outcome, endedAtMs: Math.floor(clock.nowMs()) }
     writeJson(files.result, result)
@@ -36,7 +37,7 @@ export async function runBackup(given: Omit<DataContext, 'set'>): Promise<Backup
   try {
     const orders = await waitForOrders(given)
     // The agent deletes the orders when it learns that the set has left.
-    const readConfirmedAtMs = () => (readOrders(job) ?? orders).confirmedAtMs
+    const readConfirmedAtMs = () => (readOrders(given) ?? orders).confirmedAtMs
     const context = { ...given, set: orders.set, readConfirmedAtMs }
     const earlier = await openRepository(context, orders)
     const { snapshot, partial, skipped } = await save(context, earlier, wantPause)
@@ -60,11 +61,12 @@ export async function runBackup(given: Omit<DataContext, 'set'>): Promise<Backup
 const localTime = (atMs: number): string => new Date(atMs - new Date(atMs).getTimezoneOffset() * 60_000).toISOString()
 
 // The file is fleetd's own, and only root can write it.
-const readOrders = (job: string) => readJson(jobFiles(job).orders) as BackupOrders | undefined
+const readOrders = (context: Omit<DataContext, 'set'>) => readJson(filesOf(context).orders) as BackupOrders | undefined
 
-async function waitForOrders({ job, clock, signal, hostName }: Omit<DataContext, 'set'>): Promise<BackupOrders> {
+async function waitForOrders(context: Omit<DataContext, 'set'>): Promise<BackupOrders> {
+  const { job, clock, signal, hostName } = context
   for (let waitedMs = 0; waitedMs < ordersWaitMs; waitedMs += 200) {
-    const orders = readOrders(job)
+    const orders = readOrders(context)
     if (orders !== undefined) return orders
     await clock.sleep(200, signal)
   }
@@ -86,15 +88,15 @@ async function openRepository(context: DataContext, orders: BackupOrders): Promi
     if (isDue) break
     await clock.sleep(2000, signal)
   }
-  await restic(context, ['init'])
+  await context.repository.create(context)
   say('Created the repository.')
   return []
 }
 
 async function save(context: DataContext, earlier: readonly StoredSnapshot[], wantPause: (isWanted: boolean) => void) {
-  const { set, job, say } = context
+  const { set, say } = context
   const notes: SaveNotes = { volumes: {}, previous: earlier.find(isComplete)?.id, empty: [] }
-  const readStarting = (): readonly string[] => readOrders(job)?.starting ?? []
+  const readStarting = (): readonly string[] => readOrders(context)?.starting ?? []
   // A unit that is starting may have yet to create its places.
   if (set.mode === 'stop') await waitUntilStarted(context, readStarting)
   const { places, skipped: leftOut } = await choosePlaces(context, notes)
@@ -111,7 +113,7 @@ async function save(context: DataContext, earlier: readonly StoredSnapshot[], wa
     while (snapshot === undefined) {
       await waitUntilStoppable(context, readStarting, () => wantPause(true))
       wantPause(true)
-      await waitForStep(context, () => readOrders(job)?.awaitsStep === true)
+      await waitForStep(context, () => readOrders(context)?.awaitsStep === true)
       snapshot = await withoutRejected(context, () => saveStopped(context, notes, partial, readStarting))
     }
   } finally {
@@ -144,6 +146,5 @@ async function cleanUp(context: DataContext, expired: readonly string[]): Promis
   await discardAbandonedStaging(context)
   if (expired.length === 0) return
   // Without waiting: the lock is exclusive, and the backups of other sets need the repository.
-  const result = await runLocking(context, ['forget', '--quiet', '--prune', ...expired], 0)
-  if (result.code !== 0) throw resticError(context, result)
+  await context.repository.forget(context, expired, { prune: true, waitMs: 0 })
 }

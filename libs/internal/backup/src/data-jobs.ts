@@ -5,7 +5,7 @@ import { existsSync, rmSync } from 'node:fs'
 import { createKeyedSerialQueue, messageOf, tryOrUndefined } from '@cluster/prelude'
 import type { BackupOrders, BackupResult, DataTask, DataTaskResult } from '@cluster/rollout'
 import * as v from 'valibot'
-import { runCommand } from './command.ts'
+import { runCommand } from './adapters/command.ts'
 import { jobFiles, readJson, shortNameOf, writeJson } from './job-files.ts'
 
 const runningSchema = v.object({ pid: v.number(), atMs: v.number(), wantsPause: v.optional(v.boolean()) })
@@ -13,18 +13,18 @@ const runningSchema = v.object({ pid: v.number(), atMs: v.number(), wantsPause: 
 /**
  * Implements `DataJobs` of `@cluster/fleet`.
  * @param program the command line that starts `fleet-data`
- * @param directory for tests; the program itself always uses /run/fleet/data
+ * @param root as in `Host`
  */
-export function createDataJobs(program: readonly string[], directory?: string) {
+export function createDataJobs(program: readonly string[], root = '') {
   const enqueue = createKeyedSerialQueue()
   return {
     async writeOrders(job: string, orders: BackupOrders | undefined): Promise<void> {
-      const files = jobFiles(job, directory)
+      const files = jobFiles(job, root)
       if (orders !== undefined) return writeJson(files.orders, orders)
       for (const path of [files.orders, files.result, files.running]) rmSync(path, { force: true })
     },
     async readResult(job: string): Promise<unknown> {
-      const files = jobFiles(job, directory)
+      const files = jobFiles(job, root)
       const running = v.parse(v.optional(runningSchema), readJson(files.running))
       if (running === undefined || existsSync(`/proc/${running.pid}`)) return readJson(files.result)
       const hint = `see why: fleetctl journal ${job}`
@@ -32,7 +32,7 @@ export function createDataJobs(program: readonly string[], directory?: string) {
       return { endedAtMs: running.atMs, failure } satisfies BackupResult
     },
     async isPauseWanted(job: string): Promise<boolean> {
-      const running = v.parse(v.optional(runningSchema), readJson(jobFiles(job, directory).running))
+      const running = v.parse(v.optional(runningSchema), readJson(jobFiles(job, root).running))
       return running?.wantsPause === true && existsSync(`/proc/${running.pid}`)
     },
     run: (job: string, task: DataTask, signal: AbortSignal): Promise<unknown> =>

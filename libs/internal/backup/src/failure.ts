@@ -29,6 +29,13 @@ export type RepositoryAccess = {
 export const setSecretCommand = ({ set }: RepositoryAccess): string =>
   `fleetctl secret set ${set.application}/restic.env < restic.env`
 
+export const noSpace = ({ hostName }: RepositoryAccess, text: string): DataFailureError =>
+  new DataFailureError({
+    kind: 'no-space',
+    text: `on ${hostName}, the restore ${text}`,
+    hint: 'make room there, or name another machine',
+  })
+
 /** Whether restic says that a disk or a quota is used up. OpenSSH's sftp has no code for that, and fails the write. */
 export const saysFull = (message: string): boolean =>
   /no space left|quota exceeded|insufficient storage|cap[ _]exceeded|storage ?full|storageQuotaExceeded/i.test(

@@ -4,8 +4,9 @@
  * @packageDocumentation
  */
 
+export { machinePorts } from './adapters/machine.ts'
+export { runResticForOperator } from './adapters/restic.ts'
 export { runBackup } from './backup-run.ts'
 export { createDataJobs } from './data-jobs.ts'
 export { failureOf } from './failure.ts'
-export { runResticForOperator } from './restic.ts'
 export { runTask } from './task-run.ts'

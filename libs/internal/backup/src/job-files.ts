@@ -4,8 +4,7 @@ import { readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import { errnoOf } from '@cluster/prelude'
-
-const volatileDirectory = '/run/fleet/data'
+import type { DataContext } from './ports.ts'
 
 /** The name of a job in files and transient units: readable, unique and short. */
 export function shortNameOf(job: string): string {
@@ -13,8 +12,9 @@ export function shortNameOf(job: string): string {
   return `${readable.slice(0, 100)}-${createHash('sha256').update(job).digest('hex').slice(0, 8)}`
 }
 
-export function jobFiles(job: string, directory = volatileDirectory) {
-  const base = `${directory}/${shortNameOf(job)}`
+/** @param root as in `Host` */
+export function jobFiles(job: string, root = '') {
+  const base = `${root}/run/fleet/data/${shortNameOf(job)}`
   return {
     orders: `${base}.orders`,
     result: `${base}.result`,
@@ -23,9 +23,12 @@ export function jobFiles(job: string, directory = volatileDirectory) {
     /** What the earlier tasks of a transfer have found out. It only saves time. */
     notes: `${base}.notes`,
     /** How far a restore has come. It survives a power cut. */
-    journal: `/var/lib/fleet/data/${shortNameOf(job)}.json`,
+    journal: `${root}/var/lib/fleet/data/${shortNameOf(job)}.json`,
   }
 }
+
+/** The files of a run's own job. */
+export const filesOf = ({ job, host }: Pick<DataContext, 'job' | 'host'>) => jobFiles(job, host.root)
 
 /** The parsed content of a file; `undefined` if it does not exist. */
 export function readJson(path: string): unknown {

@@ -1,9 +1,10 @@
 import { expect, it, vi } from 'vitest'
-import { runOrThrow } from './command.ts'
+import { runOrThrow } from './adapters/command.ts'
+import { systemdUnits } from './adapters/systemd.ts'
 import { waitUntilStarted, waitUntilStoppable } from './pause.ts'
-import type { DataContext } from './restic.ts'
+import type { DataContext } from './ports.ts'
 
-vi.mock('./command.ts')
+vi.mock('./adapters/command.ts')
 
 /** A set whose job runs for three looks at systemd. */
 function withRunningJob(triggeredBy: string) {
@@ -15,7 +16,10 @@ function withRunningJob(triggeredBy: string) {
   })
   const set = { units: ['dump.service'], writers: ['dump.service'] }
   const clock = { monotonicMs: () => 0, sleep: async () => undefined }
-  return { context: { set, clock, say: () => undefined } as unknown as DataContext, looks: () => looks }
+  return {
+    context: { set, clock, units: systemdUnits, say: () => undefined } as unknown as DataContext,
+    looks: () => looks,
+  }
 }
 
 it.each([

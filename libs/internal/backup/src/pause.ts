@@ -3,46 +3,11 @@
  * A restart stops them at once, and systemd queues their start behind the gate. The gate ends with this process or at
  * its time limit, so the units come back whatever happens here, and a unit that was stopped stays stopped.
  */
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import type { BackupSet } from '@cluster/rollout'
-import { runOrThrow } from './command.ts'
 import { DataFailureError } from './failure.ts'
 import { shortNameOf } from './job-files.ts'
-import type { DataContext, ResticOptions } from './restic.ts'
+import type { DataContext, PauseLimit, ServiceState } from './ports.ts'
 import { pauseLimit } from './save.ts'
-
-/** A service, as `systemctl show` describes it. */
-export type ServiceState = {
-  readonly name: string
-  readonly isOneshot: boolean
-  /** It has `Type=notify`, so nothing of it runs after its main process has ended. */
-  readonly isNotify: boolean
-  readonly activeState: string
-  readonly subState: string
-  readonly hasExecStop: boolean
-  readonly hasQueuedJob: boolean
-  /** Whether a timer, path or socket starts it. */
-  readonly isTriggered: boolean
-}
-
-export const parseServiceStates = (output: string): readonly ServiceState[] =>
-  output
-    .split('\n\n')
-    .filter((block) => block.trim() !== '')
-    .map((block) => {
-      const read = (key: string): string => new RegExp(`^${key}=(.*)$`, 'm').exec(block)?.[1] ?? ''
-      return {
-        name: read('Id'),
-        isOneshot: read('Type') === 'oneshot',
-        isNotify: read('Type') === 'notify',
-        activeState: read('ActiveState'),
-        subState: read('SubState'),
-        hasExecStop: read('ExecStop') !== '',
-        hasQueuedJob: read('Job') !== '',
-        isTriggered: read('TriggeredBy') !== '',
-      }
-    })
 
 /** A running job is waited for without a limit, and a start, which may be replaying a log, for an hour. */
 export type Obstacle = { readonly kind: 'job' | 'start'; readonly unit: string }
@@ -69,11 +34,9 @@ export const unitsToRestart = (set: BackupSet, states: readonly ServiceState[]):
     )
     .map(({ name }) => name)
 
-async function readStates({ set, job, signal }: DataContext): Promise<readonly ServiceState[]> {
+async function readStates({ set, job, units, signal }: DataContext): Promise<readonly ServiceState[]> {
   const services = set.units.filter((unit) => unit.endsWith('.service') && unit !== job)
-  if (services.length === 0) return []
-  const properties = '--property=Id,Type,ActiveState,SubState,ExecStop,Job,TriggeredBy'
-  return parseServiceStates(await runOrThrow(['systemctl', 'show', properties, '--', ...services], signal))
+  return services.length === 0 ? [] : units.states(services, signal)
 }
 
 const startWaitMs = 3_600_000
@@ -145,7 +108,7 @@ export async function waitForStep(
 }
 
 /** A pause that has begun. Its signal fires with `pause-limit` if the gate ends first. */
-export type Pause = NonNullable<ResticOptions['pause']> & {
+export type Pause = PauseLimit & {
   readonly signal: AbortSignal
   /** Whether the writers have been down ever since. */
   readonly hasHeld: () => Promise<boolean>
@@ -160,47 +123,38 @@ export async function whilePaused<Value>(
   const { set, job, clock } = context
   const held = (await readStates(context)).filter(({ name, isOneshot }) => isOneshot || set.writers.includes(name))
   const endsAtMs = clock.monotonicMs() + set.pauseMs
-  const properties = ['Type=oneshot', `TimeoutStartSec=${set.pauseMs}ms`, ...held.map(({ name }) => `Before=${name}`)]
-  const gate = spawn('systemd-run', [
-    ...['--quiet', '--collect', '--wait', '--pipe', `--unit=fleet-pause-${shortNameOf(job)}-${process.pid}`],
-    `--description=Pause of ${set.unit} for its backup`,
-    ...properties.map((property) => `--property=${property.replaceAll('\\', '\\\\')}`),
-    'cat',
-  ])
+  const gate = context.units.openGate({
+    name: `fleet-pause-${shortNameOf(job)}-${process.pid}`,
+    description: `Pause of ${set.unit} for its backup`,
+    holds: held.map(({ name }) => name),
+    limitMs: set.pauseMs,
+  })
   const ended = new AbortController()
-  let errors = ''
-  gate.stderr.on('data', (text) => (errors += text))
-  const closed = new Promise((resolve) => gate.on('error', resolve).on('close', resolve)).then(() => {
+  const closed = gate.ended.then((errors) => {
     const isEarly = clock.monotonicMs() < endsAtMs
     ended.abort(
-      isEarly
-        ? new Error(`the pause has ended early: ${errors.trim() || 'its unit was stopped'}`)
-        : pauseLimit(context),
+      isEarly ? new Error(`the pause has ended early: ${errors || 'its unit was stopped'}`) : pauseLimit(context),
     )
   })
   const signal = AbortSignal.any([context.signal, ended.signal])
   const paused = { ...context, signal }
   try {
-    // The echo shows that the gate's job is running.
-    gate.stdin.on('error', () => undefined).write('\n')
-    await once(gate.stdout, 'data', { signal }).catch(() => signal.throwIfAborted())
+    await gate.waitUntilHolding(signal)
     const states = await readStates(paused)
     if (findObstacle(set, states, readStarting()) !== undefined) return undefined
     const units = unitsToRestart(set, states)
     if (units.length > 0) {
       context.say(`Stopping ${units.join(', ')} for at most ${set.pauseMs / 1000} s.`)
-      await runOrThrow(['systemctl', 'try-restart', '--no-block', '--', ...units], signal)
+      await context.units.restart(units, signal)
     }
     const isDown = async (): Promise<boolean> => unitsToRestart(set, await readStates(paused)).length === 0
     while (!(await isDown())) await clock.sleep(50, signal)
     const hasHeld = async (): Promise<boolean> => (await isDown().catch(() => false)) && !ended.signal.aborted
-    return await work({ endsAtMs, pipe: gate.stdin, signal, hasHeld })
+    return await work({ endsAtMs, pipe: gate.pipe, signal, hasHeld })
   } catch (error) {
     throw error instanceof DataFailureError || !signal.aborted ? error : signal.reason
   } finally {
-    gate.stdout.resume()
-    // A shutdown ends the gate even if a child of restic has kept its descriptor.
-    gate.stdin.end(() => gate.stdin.destroy())
+    gate.close()
     await closed
   }
 }

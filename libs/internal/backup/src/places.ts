@@ -1,23 +1,13 @@
 /** Finds the places of a backup set on this machine. */
-import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs'
+import { existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { isPathWithin } from '@cluster/prelude'
 import type { BackedUpPlace } from '@cluster/rollout'
 import { canHoldData, type DataPlace, dataName } from '@cluster/unit-file/internal'
-import { trustedClient } from '@cluster/unit-manager'
-import * as v from 'valibot'
-import { runCommand, runOrThrow } from './command.ts'
 import { DataFailureError } from './failure.ts'
-import type { DataContext } from './restic.ts'
+import type { DataContext } from './ports.ts'
 import { snapshotPathOf } from './snapshots.ts'
-import {
-  mountOf,
-  parseMounts,
-  storageOfVolume,
-  type VolumeStorage,
-  volumeInspectionSchema,
-  whyNotLocal,
-} from './storage.ts'
+import { mountOf, type VolumeStorage, whyNotLocal } from './storage.ts'
 import { isRestoreEntry } from './swap.ts'
 
 /** A place on a local disk. `path` has no links in it, and may not exist. */
@@ -60,8 +50,8 @@ async function findPlace(context: DataContext, given: BackedUpPlace, volumes: Kn
     throw new DataFailureError({ kind: 'place-unsupported', text, hint: excludeHint(name) })
   }
   const path = resolveLinks(storage.path)
-  const all = parseMounts(readFileSync('/proc/self/mountinfo', 'utf8'))
-  const reason = whyNotData(path) ?? whyNotLocal(mountOf(path, all)?.type ?? '')
+  const all = context.host.mounts()
+  const reason = whyNotData(path, context.host.root) ?? whyNotLocal(mountOf(path, all)?.type ?? '')
   if (reason !== undefined) return { ...common, kind: 'skipped', reason }
   const inside = all.filter((mount) => mount.path !== path && isPathWithin(mount.path, path))
   const foreign = inside.filter(({ type }) => whyNotLocal(type) !== undefined)
@@ -74,36 +64,29 @@ async function findPlace(context: DataContext, given: BackedUpPlace, volumes: Kn
 
 export const excludeHint = (name: string): string => `leave it out with BackupExclude=${name}`
 
-function whyNotData(path: string): string | undefined {
+function whyNotData(path: string, root: string): string | undefined {
   const found = statSync(path, { throwIfNoEntry: false })
   if (found !== undefined && !found.isDirectory() && !found.isFile()) return 'is a socket, a pipe or a device'
-  return canHoldData(path) ? undefined : `leads to ${path}, which belongs to the operating system`
+  return canHoldData(path.slice(root.length)) ? undefined : `leads to ${path}, which belongs to the operating system`
 }
 
-/** This program runs as root, whichever user the unit has. So it runs no client from a directory of that user. */
-const clientOf = (client: string): string => trustedClient(client, () => true)
-
-async function findStorage({ signal }: DataContext, place: DataPlace): Promise<VolumeStorage | undefined> {
-  if (place.kind === 'path') return { kind: 'directory', path: place.path }
+async function findStorage(
+  { host: { root }, volumes, signal }: DataContext,
+  place: DataPlace,
+): Promise<VolumeStorage | undefined> {
+  if (place.kind === 'path') return { kind: 'directory', path: root + place.path }
   if (place.kind === 'state') {
     // With DynamicUser=, the first is a link to the second. If neither exists, systemd moves the first at the next start.
-    const paths = [`/var/lib/${place.name}`, `/var/lib/private/${place.name}`] as const
+    const paths = [`${root}/var/lib/${place.name}`, `${root}/var/lib/private/${place.name}`] as const
     return { kind: 'directory', path: paths.find((path) => lstatSync(path, { throwIfNoEntry: false })) ?? paths[0] }
   }
-  const { code, stdout, errors } = await runCommand([clientOf(place.client), 'volume', 'inspect', place.name], {
-    signal,
-  })
-  if (code === 0) return storageOfVolume(v.parse(volumeInspectionSchema, JSON.parse(stdout)))
-  if (errors.some((line) => /no such volume|not found/i.test(line))) return undefined
-  throw new Error(`${place.engine} cannot inspect the volume ${place.name}: ${errors.at(-1)}`)
+  return volumes.inspect(place, signal)
 }
 
 /** Creates a volume as its unit would, so that it has its options. */
-export async function createVolume({ set, signal }: DataContext, name: string): Promise<void> {
+export async function createVolume({ set, volumes, signal }: DataContext, name: string): Promise<void> {
   for (const { place, create } of set.places) {
-    if (place.kind !== 'volume' || dataName(place) !== name) continue
-    const [client = '', ...words] = create ?? [place.client, 'volume', 'create', place.name]
-    await runOrThrow([clientOf(client), ...words], signal)
+    if (place.kind === 'volume' && dataName(place) === name) await volumes.create(place, create, signal)
   }
 }
 

@@ -1,17 +1,16 @@
 /** Restores a snapshot beside the places of a set, and then puts it in their place. */
-import { closeSync, existsSync, fsyncSync, lstatSync, mkdirSync, openSync, rmSync, statfsSync, statSync } from 'node:fs'
+import { closeSync, existsSync, fsyncSync, lstatSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { groupBy } from '@cluster/prelude'
 import type { DataTaskResult, Snapshot } from '@cluster/rollout'
 import * as v from 'valibot'
-import { flushFileSystems } from './command.ts'
-import { DataFailureError, saysFull } from './failure.ts'
-import { jobFiles, readJson, writeJson } from './job-files.ts'
+import { DataFailureError, noSpace } from './failure.ts'
+import { filesOf, readJson, writeJson } from './job-files.ts'
 import { createVolume, excludeHint, findPlaces, type KnownVolumes, type LocalPlace } from './places.ts'
-import { type DataContext, measureSnapshot, type PlaceSize, resticError, runRestic } from './restic.ts'
-import { literalPattern, type StoredSnapshot, toSnapshot } from './snapshots.ts'
+import type { DataContext, PlaceSize } from './ports.ts'
+import { type StoredSnapshot, toSnapshot } from './snapshots.ts'
 import { planSwap, stagingDirectoryOf, swapStepSchema, takeSwapStep } from './swap.ts'
 
 const names = v.array(v.string())
@@ -34,10 +33,10 @@ type Journal = v.InferOutput<typeof journalSchema>
 /** What `check` has found out, so that `install` need not ask again. `paths` are those of the snapshot. */
 export type RestoreNotes = { readonly volumes: KnownVolumes; paths?: readonly string[] | undefined }
 
-const readJournal = ({ job }: DataContext) => v.parse(v.optional(journalSchema), readJson(jobFiles(job).journal))
+const readJournal = (context: DataContext) => v.parse(v.optional(journalSchema), readJson(filesOf(context).journal))
 
-function writeJournal({ job }: DataContext, journal: Journal): Journal {
-  const path = jobFiles(job).journal
+function writeJournal(context: DataContext, journal: Journal): Journal {
+  const path = filesOf(context).journal
   writeJson(path, journal, { fsync: true })
   syncDirectories([dirname(path), dirname(dirname(path))])
   return journal
@@ -63,7 +62,7 @@ async function discardStaging(context: DataContext): Promise<void> {
   if (journal === undefined || journal.state === 'swapping') return
   if (journal.state === 'staged') writeJournal(context, { ...journal, state: 'staging' })
   await removeAll(journal.directories)
-  rmSync(jobFiles(context.job).journal)
+  rmSync(filesOf(context).journal)
 }
 
 /** Deletes the staged copy of a restore that was canceled. One that still waits would stage it again. */
@@ -107,7 +106,7 @@ export async function checkRestore(
   await discardStaging(context)
   notes.paths = stored.paths
   const targets = (await findTargets(context, notes)).filter(({ snapshotPath }) => stored.paths.includes(snapshotPath))
-  const sizes = await measureSnapshot(
+  const sizes = await context.repository.measure(
     context,
     stored.id,
     targets.map(({ snapshotPath }) => snapshotPath),
@@ -119,19 +118,12 @@ export async function checkRestore(
   for (const group of groupBy(needs, ({ directory }) => statSync(directory).dev).values()) {
     const directory = group[0]?.directory ?? '/'
     const needed = group.reduce((sum, { size }) => sum + spaceFor(size), reservedBytes)
-    const { bavail, bsize } = statfsSync(directory)
-    if (needed > bavail * bsize)
-      throw noSpace(context, `needs ${mebibytes(needed)} in ${directory}, which has ${mebibytes(bavail * bsize)} free`)
+    const free = context.host.freeBytes(directory)
+    if (needed > free)
+      throw noSpace(context, `needs ${mebibytes(needed)} in ${directory}, which has ${mebibytes(free)} free`)
   }
   return { ...toSnapshot(stored), bytes: needs.reduce((sum, { size }) => sum + size.bytes, 0) }
 }
-
-const noSpace = ({ hostName }: DataContext, text: string): DataFailureError =>
-  new DataFailureError({
-    kind: 'no-space',
-    text: `on ${hostName}, the restore ${text}`,
-    hint: 'make room there, or name another machine',
-  })
 
 const stagedCopyOf = (place: LocalPlace): string => join(stagingDirectoryOf(place), place.snapshotPath)
 const isStaged = (place: LocalPlace): boolean => lstatSync(stagedCopyOf(place), { throwIfNoEntry: false }) !== undefined
@@ -154,14 +146,16 @@ async function restoreBeside(context: DataContext, transfer: string, snapshot: s
     let isRestoring = true
     // The disk works while restic does, so that little is left to flush at the end.
     const flushing = (async () => {
-      while (isRestoring) await Promise.all([flushFileSystems(directories, signal), context.clock.sleep(50, signal)])
+      while (isRestoring) await Promise.all([context.host.flush(directories, signal), context.clock.sleep(50, signal)])
     })()
-    const restores = targets.map((place) => restorePlace({ ...context, signal }, snapshot, place))
+    const restores = targets.map((place) =>
+      context.repository.restore({ ...context, signal }, snapshot, place.snapshotPath, stagingDirectoryOf(place)),
+    )
     const abortAll = (error: unknown): void => stop.abort(error)
     void flushing.catch(abortAll)
     await Promise.all(restores.map((restore) => restore.catch(abortAll)))
     isRestoring = false
-    await Promise.all([flushing.catch(abortAll), flushFileSystems(directories, signal)])
+    await Promise.all([flushing.catch(abortAll), context.host.flush(directories, signal)])
     signal.throwIfAborted()
     const lacking = targets.find((place) => notes.paths?.includes(place.snapshotPath) && !isStaged(place))
     if (lacking !== undefined) throw new Error(`restic has restored nothing of ${lacking.name}`)
@@ -173,21 +167,6 @@ async function restoreBeside(context: DataContext, transfer: string, snapshot: s
   const all = await findPlaces(context, notes.volumes)
   const skipped = all.map(({ name }) => name).filter((name) => !restored.some((place) => place.name === name))
   return { restored, journal: { ...begun, skipped, state: 'staged' } satisfies Journal }
-}
-
-async function restorePlace(context: DataContext, snapshot: string, place: LocalPlace): Promise<void> {
-  const [target, include] = [stagingDirectoryOf(place), literalPattern(place.snapshotPath)]
-  const result = await runRestic(context, [
-    'restore',
-    '--no-lock',
-    snapshot,
-    `--target=${target}`,
-    `--include=${include}`,
-  ])
-  if (result.errors.some(saysFull)) throw noSpace(context, `has filled the disk of ${dirname(target)}`)
-  const ignored = result.errors.find((line) => line.includes('ignoring error'))
-  if (ignored !== undefined) throw resticError(context, { ...result, errors: [ignored] })
-  if (result.code !== 0) throw resticError(context, result)
 }
 
 /** Restores a checked snapshot beside the places. Gives the names of the places that it lacks. */

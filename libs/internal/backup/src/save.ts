@@ -3,21 +3,24 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { isPathWithin } from '@cluster/prelude'
 import type { Snapshot } from '@cluster/rollout'
-import * as v from 'valibot'
-import { flushFileSystems, runOrThrow } from './command.ts'
+import { runOrThrow } from './adapters/command.ts'
 import { DataFailureError } from './failure.ts'
 import { excludeHint, findPlaces, hasFiles, type KnownVolumes, type LocalPlace } from './places.ts'
+import type { DataContext, PauseLimit } from './ports.ts'
 import {
-  completeId,
-  type DataContext,
-  measureSnapshot,
-  parseLine,
-  type ResticOptions,
-  resticError,
-  runLocking,
-} from './restic.ts'
-import { absentPathOf, literalPattern, type PassKind, snapshotRoot, tagsOf } from './snapshots.ts'
+  absentPathOf,
+  literalPattern,
+  type PassKind,
+  type StoredSnapshot,
+  snapshotRoot,
+  snapshotsOfSet,
+  tagsOf,
+} from './snapshots.ts'
 import { restoreEntryPatterns } from './swap.ts'
+
+/** The snapshots of the set, newest first. */
+export const listSnapshots = async (context: DataContext): Promise<readonly StoredSnapshot[]> =>
+  snapshotsOfSet(context.set, await context.repository.list(context))
 
 /** What a first pass has found out, so that the pass in the pause need not ask again. */
 export type SaveNotes = {
@@ -48,7 +51,8 @@ export async function choosePlaces(context: DataContext, notes: SaveNotes) {
   const empty = found.filter((place) => place.kind === 'no-volume' || (place.kind === 'local' && !hasFiles(place)))
   for (const { name, isOptional } of empty) if (!isOptional && !isPresent(name)) throw missing(name)
   const unknown = empty.map(({ snapshotPath }) => snapshotPath).filter((path) => !notes.empty.includes(path))
-  const before = notes.previous === undefined ? undefined : await measureSnapshot(context, notes.previous, unknown)
+  const before =
+    notes.previous === undefined ? undefined : await context.repository.measure(context, notes.previous, unknown)
   const emptied = empty.find(({ snapshotPath }) => before?.get(snapshotPath)?.files)
   if (emptied !== undefined) {
     const { name } = emptied
@@ -68,7 +72,7 @@ export async function choosePlaces(context: DataContext, notes: SaveNotes) {
 export async function savePartial(context: DataContext, places: readonly LocalPlace[], parent: string | undefined) {
   const atMs = Math.floor(context.clock.nowMs())
   // After its page is written back, the next write through mmap sets a file's times again.
-  await flushFileSystems(
+  await context.host.flush(
     places.map(({ path }) => path),
     context.signal,
   )
@@ -95,51 +99,33 @@ export async function markChanged({ signal }: DataContext, places: readonly Loca
   }
 }
 
-const summarySchema = v.object({ snapshot_id: v.string(), total_bytes_processed: v.number() })
-const fileErrorSchema = v.object({ message_type: v.literal('error'), item: v.string() })
+type Pass = { readonly pause?: PauseLimit; readonly kind: PassKind; readonly parent: string | undefined }
 
-/** Another set of the application may be pruning. */
-const lockWaitMs = 600_000
-
-type Pass = Pick<ResticOptions, 'pause'> & { readonly kind: PassKind; readonly parent: string | undefined }
-
-/** Takes one snapshot, with one call of restic. */
+/** Takes one snapshot. */
 export async function savePass(context: DataContext, places: readonly LocalPlace[], pass: Pass): Promise<Snapshot> {
   const { set, clock } = context
   const { kind, parent, pause } = pass
-  const mounts =
+  const sources =
     places.length > 0
       ? places.map(({ path, snapshotPath }) => ({ from: path, to: snapshotPath }))
       : set.places.map(({ place }) => ({ to: absentPathOf(place) }))
   const excludes = places.flatMap(({ snapshotPath, excludes }) =>
     [...excludes.map(literalPattern), ...restoreEntryPatterns].map((each) => `${literalPattern(snapshotPath)}/${each}`),
   )
-  const words = [
-    ...['backup', '--json', '--quiet', `--host=${set.application}`, parent ? `--parent=${parent}` : '--force'],
-    ...tagsOf(set, kind, context.readConfirmedAtMs?.()).map((tag) => `--tag=${tag}`),
-    ...excludes.map((pattern) => `--exclude=${pattern}`),
-    ...mounts.map(({ to }) => to),
-  ]
+  const tags = tagsOf(set, kind, context.readConfirmedAtMs?.())
   const atMs = Math.floor(clock.nowMs())
-  const result = await runLocking(context, words, lockWaitMs, { mounts, pause })
-  const summary = result.stdout.split('\n').flatMap((line) => parseLine(summarySchema, line) ?? [])[0]
-  // The exit codes of timeout(1).
-  if (pause !== undefined && [124, 137].includes(result.code) && clock.monotonicMs() > pause.endsAtMs - 2000)
-    throw pauseLimit(context)
-  if (summary === undefined || ![0, 3].includes(result.code)) throw resticError(context, result)
-  const id = await completeId(context, summary.snapshot_id)
-  if (result.code === 3 && kind !== 'partial') {
-    const unread = result.errors
-      .flatMap((line) => parseLine(fileErrorSchema, line)?.item ?? [])
-      .map((item) => {
-        const place = places.find(({ snapshotPath }) => isPathWithin(item, snapshotPath))
-        return place === undefined ? item : join(place.path, item.slice(place.snapshotPath.length))
-      })
+  const saved = await context.repository.save(context, { sources, excludes, tags, parent, pause })
+  if (saved === undefined) throw pauseLimit(context)
+  const { id, bytes } = saved
+  if (saved.unread !== undefined && kind !== 'partial') {
+    const unread = saved.unread.paths.map((item) => {
+      const place = places.find(({ snapshotPath }) => isPathWithin(item, snapshotPath))
+      return place === undefined ? item : join(place.path, item.slice(place.snapshotPath.length))
+    })
     // A running unit may delete a file between restic's listing and its read.
     const areDeleted =
       kind === 'running' &&
-      unread.length > 0 &&
-      unread.length === result.errors.filter((line) => line.startsWith('{')).length &&
+      saved.unread.isAll &&
       unread.every((path) => !path.startsWith(snapshotRoot) && !existsSync(path))
     if (!areDeleted) {
       const text = `restic could not read ${[...new Set(unread)].slice(0, 3).join(', ') || 'some files'}`
@@ -147,7 +133,7 @@ export async function savePass(context: DataContext, places: readonly LocalPlace
       throw new RejectedSnapshotError({ kind: 'unreadable-files', text, hint }, id)
     }
   }
-  return { id, atMs, bytes: summary.total_bytes_processed }
+  return { id, atMs, bytes }
 }
 
 /** A failure after restic has stored a snapshot with the tag `complete`. See `withoutRejected`. */
@@ -165,8 +151,14 @@ export async function withoutRejected<Value>(context: DataContext, pass: () => P
     return await pass()
   } catch (error) {
     if (!(error instanceof RejectedSnapshotError)) throw error
-    const forgotten = await runLocking(context, ['forget', error.id], 60_000).catch(() => undefined)
-    if (forgotten?.code === 0) throw error
+    const forgetting = context.repository.forget(context, [error.id], { prune: false, waitMs: 60_000 })
+    if (
+      await forgetting.then(
+        () => true,
+        () => false,
+      )
+    )
+      throw error
     const text = `${error.failure.text}; the incomplete snapshot ${error.id.slice(0, 8)} is still in the repository`
     const hint = `on ${context.hostName}: fleet-data restic ${context.environmentFile} forget ${error.id.slice(0, 8)}`
     throw new DataFailureError({ ...error.failure, text, hint })

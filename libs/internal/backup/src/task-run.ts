@@ -2,10 +2,10 @@
 import type { DataTask, DataTaskResult } from '@cluster/rollout'
 import * as v from 'valibot'
 import { DataFailureError } from './failure.ts'
-import { jobFiles, readJson, writeJson } from './job-files.ts'
-import { type DataContext, listSnapshots } from './restic.ts'
+import { filesOf, readJson, writeJson } from './job-files.ts'
+import type { DataContext } from './ports.ts'
 import { checkRestore, installSnapshot, stageSnapshot } from './restore.ts'
-import { choosePlaces, markChanged, savePartial, savePass, withoutRejected } from './save.ts'
+import { choosePlaces, listSnapshots, markChanged, savePartial, savePass, withoutRejected } from './save.ts'
 import { isComplete, parentFor, type StoredSnapshot } from './snapshots.ts'
 import { volumeStorageSchema } from './storage.ts'
 
@@ -21,7 +21,7 @@ type Notes = Omit<v.InferOutput<typeof notesSchema>, 'paths'> & { paths?: readon
 
 /** Carries out a task. The units are down during `final` and `install`, so those call restic only for the data itself. */
 export async function runTask(context: DataContext, task: DataTask): Promise<DataTaskResult> {
-  const path = jobFiles(context.job).notes
+  const path = filesOf(context).notes
   const stored = v.safeParse(notesSchema, readJson(path))
   const isOurs = stored.success && stored.output.transfer === task.id
   const notes: Notes = isOurs ? stored.output : { transfer: task.id, volumes: {}, empty: [] }

@@ -2,7 +2,7 @@
 import type { PlantedBug } from '../planted-bug.ts'
 
 const source = 'libs/internal/backup/src'
-const [readme, tests] = ['libs/internal/systemd/README.md', `${source}/backup.test.ts`]
+const [readme, tests] = ['libs/internal/backup/README.md', `${source}/backup.test.ts`]
 
 export const resticBugs: readonly PlantedBug[] = [
   {

@@ -62,8 +62,3 @@ export async function runOrThrow(argv: readonly string[], signal?: AbortSignal):
   if (code !== 0) throw new Error(`${argv.slice(0, 3).join(' ')} has failed: ${errors.slice(-3).join(' ')}`)
   return stdout
 }
-
-/** Writes all dirty pages of the file systems of these paths to their disks. */
-export async function flushFileSystems(paths: readonly string[], signal?: AbortSignal): Promise<void> {
-  if (paths.length > 0) await runOrThrow(['sync', '--file-system', '--', ...paths], signal)
-}

@@ -1,34 +1,37 @@
-/** Runs restic, 0.14 or newer, on the repository of one application. */
+/** The port `Repository`, through restic 0.14 or newer. */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
-import type { Stream } from 'node:stream'
-import type { Clock } from '@cluster/prelude'
 import { getOrCreate, tryOrUndefined } from '@cluster/prelude'
-import type { BackupSet } from '@cluster/rollout'
 import * as v from 'valibot'
+import { parseResticEnvironment } from '../environment-file.ts'
+import {
+  classifyResticError,
+  DataFailureError,
+  noSpace,
+  type RepositoryAccess,
+  saysFull,
+  setSecretCommand,
+} from '../failure.ts'
+import type { PauseLimit, PlaceSize, Repository, RepositoryCall, SaveRequest } from '../ports.ts'
+import { literalPattern, type StoredSnapshot, snapshotRoot, storedSnapshotsSchema } from '../snapshots.ts'
 import { type CommandResult, runCommand, systemPath } from './command.ts'
-import { parseResticEnvironment } from './environment-file.ts'
-import { classifyResticError, DataFailureError, type RepositoryAccess, saysFull, setSecretCommand } from './failure.ts'
-import { type StoredSnapshot, snapshotRoot, snapshotsOfSet, storedSnapshotsSchema } from './snapshots.ts'
 
-/** What every part of one run of `fleet-data` works with. */
-export type DataContext = RepositoryAccess & {
-  readonly job: string
-  readonly set: BackupSet
-  /** Gives `confirmedAtMs` of the present orders. Absent in a transfer. */
-  readonly readConfirmedAtMs?: () => number | undefined
-  readonly clock: Clock
-  readonly signal: AbortSignal
-  /** Prints a line for the operator. */
-  readonly say: (line: string) => void
+export const resticRepository: Repository = {
+  create: async (call) => void (await restic(call, ['init'])),
+  list,
+  save,
+  measure,
+  restore,
+  async forget(call, ids, { prune, waitMs }) {
+    const result = await runLocking(call, ['forget', '--quiet', ...(prune ? ['--prune'] : []), ...ids], waitMs)
+    if (result.code !== 0) throw resticError(call, result)
+  },
 }
 
-export type ResticOptions = {
-  /** Paths of the machine, and where restic sees them. Without `from`, it sees an empty directory. */
-  readonly mounts?: readonly { readonly from?: string; readonly to: string }[]
-  /** restic has ended before this monotonic time, and before the pipe closes, whatever happens to this process. */
-  readonly pause?: { readonly endsAtMs: number; readonly pipe: Stream } | undefined
+type ResticOptions = {
+  readonly mounts?: SaveRequest['sources']
+  readonly pause?: PauseLimit | undefined
   /** restic 0.18 retries for 15 minutes. With this, it is stopped so long after its first retry. */
   readonly retryMs?: number
   readonly onLine?: (line: string) => void
@@ -72,7 +75,7 @@ shift; exec "$@"`
 const pauseMarginMs = 500
 
 /** Runs restic, and gives its result whatever the exit code. Throws the reason of the signal. */
-export async function runRestic(context: DataContext, words: readonly string[], options: ResticOptions = {}) {
+async function runRestic(context: RepositoryCall, words: readonly string[], options: ResticOptions = {}) {
   const { mounts, pause, retryMs, onLine } = options
   const leftMs = pause && Math.max(1, pause.endsAtMs - context.clock.monotonicMs() - 2 * pauseMarginMs)
   const argv = [
@@ -102,28 +105,23 @@ function plainLines(line: string): readonly string[] {
 }
 
 /** One line of restic's JSON output; `undefined` if it is of another kind. */
-export function parseLine<Schema extends v.GenericSchema>(schema: Schema, line: string) {
+function parseLine<Schema extends v.GenericSchema>(schema: Schema, line: string) {
   const parsed = v.safeParse(schema, line.startsWith('{') ? tryOrUndefined((): unknown => JSON.parse(line)) : undefined)
   return parsed.success ? (parsed.output as v.InferOutput<Schema>) : undefined
 }
 
-export const resticError = (context: DataContext, { errors }: CommandResult): DataFailureError =>
+const resticError = (context: RepositoryCall, { errors }: CommandResult): DataFailureError =>
   new DataFailureError(classifyResticError(errors, context))
 
 /** Runs a command of restic that must succeed, and gives its stdout. */
-export async function restic(context: DataContext, words: readonly string[], options?: ResticOptions): Promise<string> {
+async function restic(context: RepositoryCall, words: readonly string[], options?: ResticOptions): Promise<string> {
   const result = await runRestic(context, words, { retryMs: 15_000, ...options })
   if (result.code !== 0) throw resticError(context, result)
   return result.stdout
 }
 
 /** Runs a command that takes a lock. If the repository is locked, it removes stale locks, and tries for `waitMs` more. */
-export async function runLocking(
-  context: DataContext,
-  words: readonly string[],
-  waitMs: number,
-  options?: ResticOptions,
-) {
+async function runLocking(context: RepositoryCall, words: readonly string[], waitMs: number, options?: ResticOptions) {
   const { clock, signal } = context
   const endMs = clock.monotonicMs() + waitMs
   for (let attempt = 0; ; attempt++) {
@@ -136,33 +134,27 @@ export async function runLocking(
   }
 }
 
-/** The snapshots of the set, newest first. */
-export async function listSnapshots(context: DataContext): Promise<readonly StoredSnapshot[]> {
+async function list(context: RepositoryCall): Promise<readonly StoredSnapshot[]> {
   const output = await restic(context, ['snapshots', '--json', '--no-lock', `--host=${context.set.application}`])
-  return snapshotsOfSet(context.set, v.parse(storedSnapshotsSchema, JSON.parse(output) ?? []))
+  return v.parse(storedSnapshotsSchema, JSON.parse(output) ?? [])
 }
 
 /** restic 0.14 prints only the beginning of a new snapshot's ID. Its cache has the rest, without the cost of a call. */
-export async function completeId(context: DataContext, beginning: string): Promise<string> {
+async function completeId(context: RepositoryCall, beginning: string): Promise<string> {
   if (beginning.length === 64) return beginning
   const cache = readResticEnvironment(context)['RESTIC_CACHE_DIR'] ?? defaultCache
   const namesIn = (directory: string): readonly string[] => tryOrUndefined(() => readdirSync(directory)) ?? []
   const cached = namesIn(cache)
     .flatMap((repository) => namesIn(`${cache}/${repository}/snapshots/${beginning.slice(0, 2)}`))
     .filter((name) => name.startsWith(beginning) && name.length === 64)
-  const id =
-    cached.length === 1 ? cached[0] : (await listSnapshots(context)).find((each) => each.id.startsWith(beginning))?.id
+  const id = cached.length === 1 ? cached[0] : (await list(context)).find((each) => each.id.startsWith(beginning))?.id
   if (id === undefined) throw new Error(`the repository lacks the snapshot ${beginning} that restic has reported`)
   return id
 }
 
 const nodeSchema = v.object({ type: v.string(), path: v.string(), size: v.optional(v.number(), 0) })
 
-/** The content of a place in a snapshot. `entries` counts directories too, and `files` does not. */
-export type PlaceSize = { bytes: number; files: number; entries: number }
-
-/** The sizes of these paths of a snapshot. */
-export async function measureSnapshot(context: DataContext, id: string, paths: readonly string[]) {
+async function measure(context: RepositoryCall, id: string, paths: readonly string[]) {
   const sizes = new Map(paths.map((path): [string, PlaceSize] => [path, { bytes: 0, files: 0, entries: 0 }]))
   const sizeOf = (path: string): PlaceSize | undefined =>
     sizes.get(path) ?? (basename(path) === '' ? undefined : sizeOf(dirname(path)))
@@ -176,4 +168,39 @@ export async function measureSnapshot(context: DataContext, id: string, paths: r
   }
   if (paths.length > 0) await restic(context, ['ls', '--json', '--no-lock', '--recursive', id, ...paths], { onLine })
   return sizes
+}
+
+const summarySchema = v.object({ snapshot_id: v.string(), total_bytes_processed: v.number() })
+const fileErrorSchema = v.object({ message_type: v.literal('error'), item: v.string() })
+
+/** Another set of the application may be pruning. */
+const lockWaitMs = 600_000
+
+async function save(context: RepositoryCall, { sources, excludes, tags, parent, pause }: SaveRequest) {
+  const words = [
+    ...['backup', '--json', '--quiet', `--host=${context.set.application}`, parent ? `--parent=${parent}` : '--force'],
+    ...tags.map((tag) => `--tag=${tag}`),
+    ...excludes.map((pattern) => `--exclude=${pattern}`),
+    ...sources.map(({ to }) => to),
+  ]
+  const result = await runLocking(context, words, lockWaitMs, { mounts: sources, pause })
+  const summary = result.stdout.split('\n').flatMap((line) => parseLine(summarySchema, line) ?? [])[0]
+  // The exit codes of timeout(1).
+  if (pause !== undefined && [124, 137].includes(result.code) && context.clock.monotonicMs() > pause.endsAtMs - 2000)
+    return undefined
+  if (summary === undefined || ![0, 3].includes(result.code)) throw resticError(context, result)
+  const saved = { id: await completeId(context, summary.snapshot_id), bytes: summary.total_bytes_processed }
+  if (result.code === 0) return saved
+  const paths = result.errors.flatMap((line) => parseLine(fileErrorSchema, line)?.item ?? [])
+  const isAll = paths.length > 0 && paths.length === result.errors.filter((line) => line.startsWith('{')).length
+  return { ...saved, unread: { paths, isAll } }
+}
+
+async function restore(context: RepositoryCall, id: string, path: string, target: string): Promise<void> {
+  const words = ['restore', '--no-lock', id, `--target=${target}`, `--include=${literalPattern(path)}`]
+  const result = await runRestic(context, words)
+  if (result.errors.some(saysFull)) throw noSpace(context, `has filled the disk of ${dirname(target)}`)
+  const ignored = result.errors.find((line) => line.includes('ignoring error'))
+  if (ignored !== undefined) throw resticError(context, { ...result, errors: [ignored] })
+  if (result.code !== 0) throw resticError(context, result)
 }

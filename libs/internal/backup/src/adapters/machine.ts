@@ -1,0 +1,40 @@
+/** The ports of a real machine. */
+import { readFileSync, statfsSync } from 'node:fs'
+import { trustedClient } from '@cluster/unit-manager'
+import * as v from 'valibot'
+import type { DataPorts, Host, Volumes } from '../ports.ts'
+import { parseMounts, storageOfVolume, volumeInspectionSchema } from '../storage.ts'
+import { runCommand, runOrThrow } from './command.ts'
+import { resticRepository } from './restic.ts'
+import { systemdUnits } from './systemd.ts'
+
+/** This program runs as root, whichever user the unit has. So it runs no client from a directory of that user. */
+const clientOf = (client: string): string => trustedClient(client, () => true)
+
+const volumes: Volumes = {
+  async inspect({ client, engine, name }, signal) {
+    const { code, stdout, errors } = await runCommand([clientOf(client), 'volume', 'inspect', name], { signal })
+    if (code === 0) return storageOfVolume(v.parse(volumeInspectionSchema, JSON.parse(stdout)))
+    if (errors.some((line) => /no such volume|not found/i.test(line))) return undefined
+    throw new Error(`${engine} cannot inspect the volume ${name}: ${errors.at(-1)}`)
+  },
+  async create(volume, command, signal) {
+    const [client = '', ...words] = command ?? [volume.client, 'volume', 'create', volume.name]
+    await runOrThrow([clientOf(client), ...words], signal)
+  },
+}
+
+const host: Host = {
+  root: '',
+  mounts: () => parseMounts(readFileSync('/proc/self/mountinfo', 'utf8')),
+  freeBytes(directory) {
+    const { bavail, bsize } = statfsSync(directory)
+    return bavail * bsize
+  },
+  async flush(paths, signal) {
+    if (paths.length > 0) await runOrThrow(['sync', '--file-system', '--', ...paths], signal)
+  },
+}
+
+/** restic, systemd, the container engine and the file systems of this machine. They need root. */
+export const machinePorts: DataPorts = { repository: resticRepository, units: systemdUnits, volumes, host }

@@ -1,0 +1,60 @@
+/** The port `Units`, through systemctl and systemd-run. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import type { Gate, GateRequest, ServiceState, Units } from '../ports.ts'
+import { runOrThrow } from './command.ts'
+
+export const systemdUnits: Units = {
+  async states(services, signal) {
+    const properties = '--property=Id,Type,ActiveState,SubState,ExecStop,Job,TriggeredBy'
+    return parseServiceStates(await runOrThrow(['systemctl', 'show', properties, '--', ...services], signal))
+  },
+  async restart(services, signal) {
+    await runOrThrow(['systemctl', 'try-restart', '--no-block', '--', ...services], signal)
+  },
+  openGate,
+}
+
+export const parseServiceStates = (output: string): readonly ServiceState[] =>
+  output
+    .split('\n\n')
+    .filter((block) => block.trim() !== '')
+    .map((block) => {
+      const read = (key: string): string => new RegExp(`^${key}=(.*)$`, 'm').exec(block)?.[1] ?? ''
+      return {
+        name: read('Id'),
+        isOneshot: read('Type') === 'oneshot',
+        isNotify: read('Type') === 'notify',
+        activeState: read('ActiveState'),
+        subState: read('SubState'),
+        hasExecStop: read('ExecStop') !== '',
+        hasQueuedJob: read('Job') !== '',
+        isTriggered: read('TriggeredBy') !== '',
+      }
+    })
+
+/** The gate is a transient oneshot that is ordered before the services, and that runs until its input ends. */
+function openGate({ name, description, holds, limitMs }: GateRequest): Gate {
+  const properties = ['Type=oneshot', `TimeoutStartSec=${limitMs}ms`, ...holds.map((service) => `Before=${service}`)]
+  const gate = spawn('systemd-run', [
+    ...['--quiet', '--collect', '--wait', '--pipe', `--unit=${name}`, `--description=${description}`],
+    ...properties.map((property) => `--property=${property.replaceAll('\\', '\\\\')}`),
+    'cat',
+  ])
+  let errors = ''
+  gate.stderr.on('data', (text) => (errors += text))
+  return {
+    pipe: gate.stdin,
+    ended: new Promise((resolve) => gate.on('error', resolve).on('close', resolve)).then(() => errors.trim()),
+    async waitUntilHolding(signal) {
+      // The echo shows that the gate's job is running.
+      gate.stdin.on('error', () => undefined).write('\n')
+      await once(gate.stdout, 'data', { signal }).catch(() => signal.throwIfAborted())
+    },
+    close() {
+      gate.stdout.resume()
+      // A shutdown ends the gate even if a child of restic has kept its descriptor.
+      gate.stdin.end(() => gate.stdin.destroy())
+    },
+  }
+}

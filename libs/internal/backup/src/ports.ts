@@ -1,0 +1,140 @@
+/** What `fleet-data` needs of the outside world. `adapters/` has the real implementations, and `test/` the fakes. */
+import type { Stream } from 'node:stream'
+import type { Clock } from '@cluster/prelude'
+import type { BackupSet } from '@cluster/rollout'
+import type { DataPlace } from '@cluster/unit-file/internal'
+import type { RepositoryAccess } from './failure.ts'
+import type { StoredSnapshot } from './snapshots.ts'
+import type { Mount, VolumeStorage } from './storage.ts'
+
+/** The outside world of one run. */
+export type DataPorts = {
+  readonly repository: Repository
+  readonly units: Units
+  readonly volumes: Volumes
+  readonly host: Host
+}
+
+/** What a call of the repository works with: which one to open, and when to give up. */
+export type RepositoryCall = RepositoryAccess & {
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  /** Prints a line for the operator. */
+  readonly say: (line: string) => void
+}
+
+/** What every part of one run of `fleet-data` works with. */
+export type DataContext = DataPorts &
+  RepositoryCall & {
+    readonly job: string
+    readonly set: BackupSet
+    /** Gives `confirmedAtMs` of the present orders. Absent in a transfer. */
+    readonly readConfirmedAtMs?: () => number | undefined
+  }
+
+/** The snapshots of one application. Each call throws a `DataFailureError`, or the reason of its signal. */
+export type Repository = {
+  /** Creates the repository. */
+  readonly create: (call: RepositoryCall) => Promise<void>
+  /** The snapshots of the application, in any order. Throws `no-repository` if there is none at the address. */
+  readonly list: (call: RepositoryCall) => Promise<readonly StoredSnapshot[]>
+  /** Takes one snapshot. It is `undefined` if the end of the pause has stopped the pass. */
+  readonly save: (call: RepositoryCall, request: SaveRequest) => Promise<SavedSnapshot | undefined>
+  /** The sizes of these paths of a snapshot. A path that it lacks has no entries. */
+  readonly measure: (call: RepositoryCall, id: string, paths: readonly string[]) => Promise<Map<string, PlaceSize>>
+  /** Writes `path` of a snapshot to `target` + `path`. Throws `no-space` if that fills the disk. */
+  readonly restore: (call: RepositoryCall, id: string, path: string, target: string) => Promise<void>
+  /** Deletes snapshots, and with `prune` their data. It waits `waitMs` for a lock. */
+  readonly forget: (
+    call: RepositoryCall,
+    ids: readonly string[],
+    options: { readonly prune: boolean; readonly waitMs: number },
+  ) => Promise<void>
+}
+
+export type SaveRequest = {
+  /** Paths of the machine, and their paths in the snapshot. Without `from`, the snapshot has an empty directory. */
+  readonly sources: readonly { readonly from?: string; readonly to: string }[]
+  /** Patterns of paths in the snapshot, in which `*` stays within a name and a backslash escapes. */
+  readonly excludes: readonly string[]
+  readonly tags: readonly string[]
+  /** The snapshot from which to take the files whose times have not changed. */
+  readonly parent: string | undefined
+  readonly pause?: PauseLimit | undefined
+}
+
+/** A pass has ended before this monotonic time, and before the pipe closes, whatever happens to this process. */
+export type PauseLimit = { readonly endsAtMs: number; readonly pipe: Stream | undefined }
+
+export type SavedSnapshot = {
+  readonly id: string
+  readonly bytes: number
+  /** Present if the snapshot is incomplete. `isAll` says whether these paths of the snapshot explain every error. */
+  readonly unread?: { readonly paths: readonly string[]; readonly isAll: boolean } | undefined
+}
+
+/** The content of a place in a snapshot. `entries` counts directories too, and `files` does not. */
+export type PlaceSize = { bytes: number; files: number; entries: number }
+
+/** The service manager. */
+export type Units = {
+  readonly states: (services: readonly string[], signal: AbortSignal) => Promise<readonly ServiceState[]>
+  /** Stops the services that run, and queues their start. It waits for neither. */
+  readonly restart: (services: readonly string[], signal: AbortSignal) => Promise<void>
+  readonly openGate: (request: GateRequest) => Gate
+}
+
+/** A service, as `systemctl show` describes it. */
+export type ServiceState = {
+  readonly name: string
+  readonly isOneshot: boolean
+  /** It has `Type=notify`, so nothing of it runs after its main process has ended. */
+  readonly isNotify: boolean
+  readonly activeState: string
+  readonly subState: string
+  readonly hasExecStop: boolean
+  readonly hasQueuedJob: boolean
+  /** Whether a timer, path or socket starts it. */
+  readonly isTriggered: boolean
+}
+
+export type GateRequest = {
+  readonly name: string
+  readonly description: string
+  /** The services whose starts wait for the end of the gate. */
+  readonly holds: readonly string[]
+  readonly limitMs: number
+}
+
+/** Delays the starts of services. It ends with `close`, with this process, or at its time limit. */
+export type Gate = {
+  /** Resolves once starts are delayed. Throws the reason of the signal. */
+  readonly waitUntilHolding: (signal: AbortSignal) => Promise<void>
+  /** Resolves when the gate has ended, with the errors that the service manager has printed. */
+  readonly ended: Promise<string>
+  /** A process that has this pipe open keeps the gate from ending with this process. */
+  readonly pipe: Stream | undefined
+  readonly close: () => void
+}
+
+export type VolumePlace = Extract<DataPlace, { readonly kind: 'volume' }>
+
+/** The container engine. */
+export type Volumes = {
+  /** Where a volume has its files; `undefined` if the engine has no such volume. */
+  readonly inspect: (volume: VolumePlace, signal: AbortSignal) => Promise<VolumeStorage | undefined>
+  /** @param command the unit's own command line that creates the volume, so that it has its options */
+  readonly create: (volume: VolumePlace, command: readonly string[] | undefined, signal: AbortSignal) => Promise<void>
+}
+
+/** The machine's file systems. Files themselves are read and written directly, also in tests. */
+export type Host = {
+  /** The prefix of each absolute path of a unit or of fleetd: empty on a machine, and a temporary directory in a test. */
+  readonly root: string
+  /** The mount table, oldest first. Its paths begin with `root`. */
+  readonly mounts: () => readonly Mount[]
+  /** The free space of the file system of a directory. */
+  readonly freeBytes: (directory: string) => number
+  /** Writes all dirty pages of the file systems of these paths to their disks. */
+  readonly flush: (paths: readonly string[], signal: AbortSignal) => Promise<void>
+}

@@ -1,0 +1,34 @@
+import { assert, expect, it } from 'vitest'
+import { createWorld } from './world.ts'
+
+it('a backup stops the unit for its second pass only, and another machine restores it', async () => {
+  const { machine, repository } = createWorld()
+  const [home, other] = [machine('node1', { '/var/lib/db/base/1': 'rows' }), machine('node2')]
+  const seen: string[] = []
+  repository.before = (operation) => operation === 'save' && seen.push(home.units.get('db.service').activeState)
+  const { snapshot } = await home.backup()
+  expect([seen, home.units.events]).toEqual([
+    ['active', 'inactive'],
+    ['stop db.service', 'start db.service'],
+  ])
+  expect(repository.snapshots).toMatchObject([{ id: snapshot?.id, tags: ['complete'] }])
+  expect(await other.restore()).toMatchObject({ snapshot: { id: snapshot?.id }, setAside: [] })
+  expect(other.read('/var/lib/db')).toEqual({ 'base/1': 'rows' })
+})
+
+it('a move brings a volume with what was written after the first pass', async () => {
+  const place = { kind: 'volume', name: 'pages', engine: 'docker', client: 'docker' } as const
+  const { machine, repository } = createWorld({ places: [{ place, excludes: [] }] })
+  repository.exists = true
+  const [from, to] = [machine('node1'), machine('node2')]
+  const directory = from.addVolume('pages')
+  from.write({ [`${directory}/a`]: 'early' })
+  const live = await from.task({ action: 'live' })
+  assert(live.snapshot)
+  expect(await to.task({ action: 'check', snapshot: live.snapshot })).toEqual({ snapshot: live.snapshot })
+  from.write({ [`${directory}/b`]: 'late' })
+  const { snapshot } = await from.task({ action: 'final', snapshot: live.snapshot })
+  assert(snapshot)
+  await to.task({ action: 'install', snapshot })
+  expect(to.read(directory)).toEqual({ a: 'early', b: 'late' })
+})

@@ -1,0 +1,129 @@
+/**
+ * Runs the real `runBackup` and `runTask` without root, restic or systemd. A machine is a temporary directory with real
+ * files, and the machines of a world share a fake repository and a clock. See `program.test.ts` for examples.
+ */
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import type { Clock } from '@cluster/prelude'
+import type { BackupOrders, BackupSet, DataTask, DataTaskResult } from '@cluster/rollout'
+import { createManualClock } from '@cluster/testing'
+import { onTestFinished } from 'vitest'
+import { createDataJobs, failureOf, runBackup, runTask } from '../src/index.ts'
+import type { DataContext, DataPorts } from '../src/ports.ts'
+import type { Mount, VolumeStorage } from '../src/storage.ts'
+import { createFakeRepository } from './fake-repository.ts'
+import { createFakeUnits } from './fake-units.ts'
+
+export const job = 'fleet-backup-db.service'
+const environmentFile = '/run/restic.env'
+
+/** One service with `StateDirectory=db`, so its data is in /var/lib/db. */
+export const dbSet: BackupSet = {
+  application: 'shop',
+  unit: 'db.service',
+  units: ['db.service'],
+  writers: ['db.service'],
+  places: [{ place: { kind: 'state', name: 'db' }, excludes: [] }],
+  excluded: [],
+  schedule: 'daily',
+  mode: 'stop',
+  keep: { daily: 7 },
+  pauseMs: 300_000,
+}
+
+type Action<Task = DataTask> = Task extends unknown
+  ? Omit<Task, 'id' | 'set' | 'environmentFile'> & Partial<Task>
+  : never
+
+export type World = ReturnType<typeof createWorld>
+export type Machine = ReturnType<World['machine']>
+
+/** @param changes what differs from `dbSet` */
+export function createWorld(changes: Partial<BackupSet> = {}) {
+  const set = { ...dbSet, ...changes }
+  /** Its `sleep` is a timer: it fires when the program's waits, or `advance`, have brought the time there. */
+  const time = createManualClock(Date.UTC(2030, 0, 1))
+  /** Each wait of the program passes at once. */
+  const clock: Clock = {
+    ...time,
+    sleep: (ms, signal) => setImmediate().then(() => (signal?.aborted ? undefined : time.advance(ms))),
+  }
+  const repository = createFakeRepository()
+
+  /** A new machine with these files, by their absolute paths. */
+  function machine(hostName: string, files: Readonly<Record<string, string>> = {}) {
+    const root = realpathSync(mkdtempSync(join(tmpdir(), 'fleet-data-')))
+    onTestFinished(() => rmSync(root, { recursive: true }))
+    /** The real path of an absolute path of the machine. */
+    const path = (absolute: string): string => join(root, absolute)
+    /** A name that ends with a slash is a directory. */
+    function write(added: Readonly<Record<string, string>>): void {
+      for (const [name, text] of Object.entries(added)) {
+        mkdirSync(name.endsWith('/') ? path(name) : dirname(path(name)), { recursive: true, mode: 0o755 })
+        if (!name.endsWith('/')) writeFileSync(path(name), text)
+      }
+    }
+    write({ '/var/lib/': '', ...files })
+    const units = createFakeUnits(time)
+    const disk = { mounts: [{ path: root, type: 'ext4' }] as Mount[], freeBytes: 2 ** 40 }
+    const volumes = new Map<string, VolumeStorage>()
+    /** Creates a volume, and gives the absolute path of its files. */
+    function addVolume(name: string): string {
+      const directory = `/var/lib/docker/volumes/${name}/_data`
+      write({ [`${directory}/`]: '' })
+      volumes.set(name, { kind: 'directory', path: path(directory) })
+      return directory
+    }
+    const ports: DataPorts = {
+      repository: repository.port,
+      units: units.port,
+      volumes: { inspect: async ({ name }) => volumes.get(name), create: async ({ name }) => void addVolume(name) },
+      host: { root, mounts: () => disk.mounts, freeBytes: () => disk.freeBytes, flush: async () => undefined },
+    }
+    const said: string[] = []
+    const jobs = createDataJobs([], root)
+    const context = (more: Partial<DataContext> = {}): DataContext => ({
+      ...{ ...ports, job, set, clock, hostName, environmentFile },
+      signal: new AbortController().signal,
+      say: (line) => said.push(line),
+      ...more,
+    })
+    /** Writes the orders, as the agent does. */
+    const order = (orders: Partial<BackupOrders> = {}) =>
+      jobs.writeOrders(job, { set, mayCreateRepository: true, starting: [], ...orders })
+    /** Runs a task, and gives a failure as its result, as the program does. */
+    function task(action: Action, more: Partial<DataContext> = {}): Promise<DataTaskResult> {
+      const whole: DataTask = { id: 'transfer-1', set, environmentFile, ...action }
+      return runTask(context({ set: whole.set, ...more }), whole).catch((error) => ({ failure: failureOf(error) }))
+    }
+    return {
+      ...{ root, path, write, units, disk, volumes, addVolume, said, jobs, context, order, task },
+      /** The regular files below a directory, by their relative paths. */
+      read: (directory: string) => readFiles(path(directory)),
+      /** Makes a directory count as a mount point. */
+      mount: (directory: string, type = 'ext4') => void disk.mounts.push({ path: path(directory), type }),
+      async backup(orders: Partial<BackupOrders> = {}, more: Partial<DataContext> = {}) {
+        await order(orders)
+        return runBackup(context(more))
+      },
+      /** The tasks of a restore, up to the first that fails. */
+      async restore(id = 'transfer-1', wanted?: string): Promise<DataTaskResult> {
+        const staged = await task({ id, action: 'stage', wanted })
+        return staged.snapshot === undefined ? staged : task({ id, action: 'install', snapshot: staged.snapshot })
+      },
+    }
+  }
+
+  return { set, time, repository, machine }
+}
+
+const readFiles = (directory: string, prefix = ''): Record<string, string> =>
+  Object.fromEntries(
+    readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
+      const [path, name] = [join(directory, entry.name), prefix + entry.name]
+      if (entry.isDirectory()) return Object.entries(readFiles(path, `${name}/`))
+      return entry.isFile() ? [[name, readFileSync(path, 'utf8')]] : []
+    }),
+  )
