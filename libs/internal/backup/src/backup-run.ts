@@ -1,9 +1,11 @@
 /** One run of a backup's service. */
 import { rmSync } from 'node:fs'
 import { type BackupOrders, type BackupResult, listedSnapshotsMax, type Snapshot } from '@cluster/rollout'
+import { withCommandCopies } from './command-copies.ts'
 import { DataFailureError, failureOf } from './failure.ts'
 import { filesOf, readJson, writeJson } from './job-files.ts'
 import { waitForStep, waitUntilResumed, waitUntilStarted, waitUntilStoppable, whilePaused } from './pause.ts'
+import type { LocalPlace } from './places.ts'
 import type { DataContext } from './ports.ts'
 import { discardAbandonedStaging } from './restore.ts'
 import {
@@ -97,15 +99,17 @@ async function save(context: DataContext, earlier: readonly StoredSnapshot[], wa
   const { set, say } = context
   const notes: SaveNotes = { volumes: {}, previous: earlier.find(isComplete)?.id, empty: [] }
   const readStarting = (): readonly string[] => readOrders(context)?.starting ?? []
-  // A unit that is starting may have yet to create its places.
-  if (set.mode === 'stop') await waitUntilStarted(context, readStarting)
+  // A unit that is starting may have yet to create its places, and could not copy them.
+  if (set.mode === 'stop' || set.commands !== undefined) await waitUntilStarted(context, readStarting)
   const { places, skipped: leftOut } = await choosePlaces(context, notes)
   for (const { name, reason } of leftOut) say(`Leaving out ${name}, which ${reason}.`)
   const skipped = leftOut.map(({ name }) => name)
   say(`Saving ${places.map(({ name }) => name).join(', ') || 'no files'} while the units run.`)
   if (set.mode === 'live') {
     const pass = { kind: 'running', parent: parentFor('running', earlier)?.id } as const
-    return { snapshot: await withoutRejected(context, () => savePass(context, places, pass)), skipped }
+    const saveLive = (sources: readonly LocalPlace[]) =>
+      withoutRejected(context, () => savePass(context, sources, pass))
+    return { snapshot: await withCommandCopies(context, places, saveLive), skipped }
   }
   const partial = await savePartial(context, places, parentFor('partial', earlier)?.id)
   let snapshot: Snapshot | undefined

@@ -81,7 +81,10 @@ async function waitForNoObstacle(context: DataContext, look: () => Promise<Obsta
       throw new DataFailureError({
         kind: 'not-ready',
         text,
-        hint: `wait for it, or to save its data as it is: fleetctl stop ${unit}`,
+        hint:
+          context.set.commands === undefined
+            ? `wait for it, or to save its data as it is: fleetctl stop ${unit}`
+            : `see why: fleetctl logs ${unit}`,
       })
     }
     await clock.sleep(1000, signal)

@@ -81,6 +81,13 @@ export type Units = {
   readonly states: (services: readonly string[], signal: AbortSignal) => Promise<readonly ServiceState[]>
   /** Stops the services that run, and queues their start. It waits for neither. */
   readonly restart: (services: readonly string[], signal: AbortSignal) => Promise<void>
+  /** Runs a command in a running service, as `fleetctl exec` does, and gives its exit code. The signal ends it. */
+  readonly exec: (
+    service: string,
+    command: readonly string[],
+    onLine: (line: string) => void,
+    signal: AbortSignal,
+  ) => Promise<number>
   readonly openGate: (request: GateRequest) => Gate
 }
 

@@ -14,12 +14,15 @@ export type SwapStep = v.InferOutput<typeof swapStepSchema>
 
 type SwappedPlace = { readonly path: string; readonly isMountPoint: boolean; readonly excludes: readonly string[] }
 
-/** What a restore puts inside a place that is a mount point, and what the file system has there, as restic's patterns. */
-export const restoreEntryPatterns = ['.fleet-restore-*', '.fleet.before-restore*', 'lost+found']
+/** The directory at the top of a place into which `BackupCommand=` writes its copy. */
+export const copyDirectoryName = '.fleet-copy'
+
+/** What this program and the file system put at the top of a place, and what is not its data, as restic's patterns. */
+export const restoreEntryPatterns = ['.fleet-restore-*', '.fleet.before-restore*', copyDirectoryName, 'lost+found']
 
 /** Whether a path, relative to a place, matches one of `restoreEntryPatterns`. */
 export const isRestoreEntry = (path: string): boolean =>
-  /^(?:\.fleet-restore-[^/]*|\.fleet\.before-restore[^/]*|lost\+found)$/.test(path)
+  /^(?:\.fleet-restore-[^/]*|\.fleet\.before-restore[^/]*|\.fleet-copy|lost\+found)$/.test(path)
 
 /** The directory to restore into. It is on the file system of the place, so that a rename reaches it. */
 export function stagingDirectoryOf({ path, isMountPoint }: SwappedPlace): string {

@@ -18,6 +18,8 @@ export function createFakeUnits(clock: Pick<Clock, 'sleep'>) {
   const gates = new Set<{ readonly holds: readonly string[]; readonly end: () => void }>()
   /** `stop NAME` and `start NAME`, in their order. */
   const events: string[] = []
+  /** What `exec` runs, by the last word of the command. Each gives its exit code. */
+  const programs = new Map<string, (print: (line: string) => void, signal: AbortSignal) => Promise<number> | number>()
   const get = (name: string): ServiceState => services.get(name) ?? { ...running, name }
   const set = (name: string, state: Partial<ServiceState>): void => void services.set(name, { ...get(name), ...state })
 
@@ -41,6 +43,10 @@ export function createFakeUnits(clock: Pick<Clock, 'sleep'>) {
       }
       startQueued()
     },
+    async exec(name, command, onLine, signal) {
+      events.push(`exec ${name}`)
+      return (await programs.get(command.at(-1) ?? '')?.(onLine, signal)) ?? 127
+    },
     openGate({ holds, limitMs }) {
       const closing = new AbortController()
       const gate = { holds, end: () => closing.abort() }
@@ -56,5 +62,5 @@ export function createFakeUnits(clock: Pick<Clock, 'sleep'>) {
   const endGates = (): void => {
     for (const { end } of gates) end()
   }
-  return { port, events, get, set, endGates }
+  return { port, events, programs, get, set, endGates }
 }

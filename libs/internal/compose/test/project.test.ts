@@ -40,6 +40,10 @@ it.each<[string, ...string[]]>([
     'Conflicts=b*',
     'Conflicts=c*',
   ],
+  [
+    'x-fleet:\n      BackupCommand: sqlite3 $$DB ".backup /data/.fleet-copy/a.db"',
+    'BackupCommand=sqlite3 $DB ".backup /data/.fleet-copy/a.db"',
+  ],
   ['volumes: [/data]', 'Volume=shop_a_data:/data', 'Recover=no'],
   ['volumes: ["/srv/my media:/media:ro"]', 'Volume=/srv/my media:/media:ro', 'CreateHostPath="/srv/my media"'],
   ['volumes: [$PWD/db:/db]', 'Volume=./db:/db'],

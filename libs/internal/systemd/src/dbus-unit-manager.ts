@@ -43,7 +43,7 @@ import { captureTransientUnit, runAsTransientUnit } from './run-as-unit.ts'
 import { stopAndWait } from './stop-and-wait.ts'
 import { findStoppedRequirements } from './stopped-requirements.ts'
 import { hasQueuedJob, managerCallForUnit } from './systemd-bus.ts'
-import { createSystemdClient } from './systemd-client.ts'
+import { createSystemdClient, systemBusAddress } from './systemd-client.ts'
 import { advanceTimerStamp } from './timer-stamp.ts'
 import { createUnitInstaller } from './unit-installer.ts'
 import { createUnitWatch } from './unit-watch.ts'
@@ -83,7 +83,7 @@ export type DbusUnitManager = ProbingUnitManager & {
  * @throws SystemdError `systemd/unavailable` without bus or systemd, `systemd/directory`
  */
 export async function openDbusUnitManager({
-  busAddress = 'unix:path=/run/dbus/system_bus_socket',
+  busAddress = systemBusAddress,
   unitsDirectory = defaultUnitsDirectory,
   log = silentLogger,
   clock = systemClock,

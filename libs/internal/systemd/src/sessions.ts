@@ -23,10 +23,10 @@ import { renderSessionUnit, runsContainer } from './session-unit.ts'
 import type { SystemdClient } from './systemd-client.ts'
 
 /**
- * Ends a session when its input closes, so also when fleetd dies: `KillMode=process` leaves this shell running. Further
- * arguments are the command that kills the processes in a container.
+ * Ends a session when its input closes, so also when fleetd dies: `KillMode=process` leaves this shell running, and it
+ * ignores the SIGTERM that stops a backup's service. Further arguments are the command that kills the processes in a container.
  */
-const guardScript = `unit=$1 link=$2 file=$3 path=$4; shift 4; read -r _
+const guardScript = `trap '' TERM; unit=$1 link=$2 file=$3 path=$4; shift 4; read -r _
 systemctl stop "$unit"
 [ $# = 0 ] || systemd-run --quiet --collect --wait "$@"
 systemctl reset-failed "$unit"; rm -f "$link" "$file" "$path".[012]`

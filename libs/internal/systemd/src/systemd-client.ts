@@ -30,6 +30,8 @@ export type SystemdClientOptions = {
 
 export type SystemdClient = ReturnType<typeof createSystemdClient>
 
+export const systemBusAddress = 'unix:path=/run/dbus/system_bus_socket'
+
 const busName = 'org.freedesktop.DBus'
 const busPath = '/org/freedesktop/DBus'
 

@@ -3,7 +3,7 @@ import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedWordSyntax, wordsUntilError } from '../syntax/words.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
 import { serviceValues } from './read-options.ts'
-import { readSettingValues } from './settings.ts'
+import { type FleetSettingKey, readSettingValues } from './settings.ts'
 
 const periods = { h: 'hourly', d: 'daily', w: 'weekly', m: 'monthly', y: 'yearly' } as const
 
@@ -12,6 +12,8 @@ export type BackupSettings = {
   /** A calendar expression; `undefined` if the unit has no `Backup=`. */
   readonly schedule: string | undefined
   readonly mode: 'stop' | 'live'
+  /** A command for `/bin/sh` that writes a consistent copy of the unit's data. */
+  readonly command: string | undefined
   /** For how many hours, days, weeks, months and years the last snapshot of each is kept. */
   readonly keep: { readonly [Period in (typeof periods)[keyof typeof periods]]?: number }
   readonly excludes: readonly string[]
@@ -20,12 +22,13 @@ export type BackupSettings = {
 
 /** Reads a unit's backup settings. Invalid values are ignored. */
 export function readBackupSettings(unitName: string, options: readonly UnitOption[]): BackupSettings {
-  const all = <Key extends 'Backup' | 'BackupMode' | 'BackupKeep' | 'BackupExclude' | 'BackupPauseSec'>(key: Key) =>
+  const all = <Key extends Extract<FleetSettingKey, `Backup${string}`>>(key: Key) =>
     readSettingValues(unitName, options, key).flatMap(({ value }) => (value === undefined ? [] : [value]))
   const keep = all('BackupKeep').length > 0 ? all('BackupKeep') : ['7d', '4w', '6m']
   return {
     schedule: all('Backup').at(-1),
     mode: all('BackupMode').at(-1) ?? 'stop',
+    command: all('BackupCommand').at(-1),
     keep: Object.fromEntries(
       Object.entries(periods).flatMap(([letter, period]) => {
         const word = keep.findLast((each) => each.endsWith(letter))

@@ -118,6 +118,7 @@ const remedies: Readonly<Record<FleetSettingKey, string>> = {
   StartAfter: 'write the whole names of units or templates, separated by spaces, such as db.service api@.service',
   Backup: 'write a calendar expression, such as daily',
   BackupMode: 'write stop or live',
+  BackupCommand: 'write a command for /bin/sh',
   BackupKeep: 'write counts of hours, days, weeks, months or years, such as 7d 4w 6m',
   BackupExclude: 'write volumes or absolute paths, without ".."',
   BackupPauseSec: positiveDuration,
@@ -178,6 +179,10 @@ function* unusableChecks(unit: Unit): Iterable<RequirementsFinding> {
     const fault = check.port === undefined ? 'needs a TCP port, and the unit has none' : 'names no TCP port of the unit'
     if (!ports.some(({ option }) => dependsOnInstance(unit, option)))
       yield* refuseKey(unit, 'HealthCheck', fault, remedy)
+  }
+  if (readSettingValues(name, options, 'BackupCommand').length > 0 && (!isService || isOneshot)) {
+    const remedy = 'move the line to the service that keeps the data open'
+    yield* refuseKey(unit, 'BackupCommand', 'works only in a service that keeps running', remedy)
   }
   if (settings.drainMs > 0 && (!isService || isOneshot)) {
     yield* refuseKey(unit, 'DrainSec', 'works only in a service that keeps running', moveIt)

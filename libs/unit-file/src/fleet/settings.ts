@@ -154,6 +154,7 @@ const keys = {
   // `apply` checks the calendar expression, so that a program which only places units does not load its parser.
   Backup: { parse: matching(/^\S/), isApplyOnly: true, isLive: true },
   BackupMode: { parse: oneOf('stop', 'live'), isApplyOnly: true, isLive: true },
+  BackupCommand: { parse: matching(/^\S/), isApplyOnly: true, isLive: true },
   BackupKeep: { parse: matching(/^[1-9]\d{0,3}[hdwmy]$/), isList: true, isApplyOnly: true, isLive: true },
   BackupExclude: { parse: matching(/^(?!(?:.*\/)?\.\.?(?:\/|$))./), isList: true, isApplyOnly: true, isLive: true },
   BackupPauseSec: { parse: (text) => parseDurationMs(text) || undefined, isApplyOnly: true, isLive: true },

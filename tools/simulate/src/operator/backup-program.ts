@@ -36,7 +36,10 @@ export function spawnBackup(host: BackupHost, { unit, argv, exit }: FakeProcessR
     const fault = backups.faults.get('backup')
     if (set === undefined || typeof fault === 'object') return finish()
     const hang = (): void => after(set.pauseMs, () => finish({ kind: 'pause-limit', text: 'restic does not answer' }))
-    if (set.mode === 'live') return fault === 'hang' ? hang() : finish()
+    const idle = set.commands?.find((each) => systemd.runtimeOf(each.unit)?.activeState !== 'active')
+    if (idle !== undefined) return finish({ kind: 'failed', text: `BackupCommand= of ${idle.unit} needs the unit` })
+    if (set.mode === 'live' && (set.commands === undefined || starting.length === 0))
+      return fault === 'hang' ? hang() : finish()
     if (starting.length > 0) return finish({ kind: 'not-ready', text: `${starting.join(' ')} is not ready` })
     backups.wantedPauses.add(unit)
     // Like the real program, it waits for the jobs of its own set by itself.

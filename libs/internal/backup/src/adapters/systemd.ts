@@ -1,6 +1,7 @@
 /** The port `Units`, through systemctl and systemd-run. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { runInService } from '@cluster/systemd'
 import type { Gate, GateRequest, ServiceState, Units } from '../ports.ts'
 import { runOrThrow } from './command.ts'
 
@@ -12,6 +13,7 @@ export const systemdUnits: Units = {
   async restart(services, signal) {
     await runOrThrow(['systemctl', 'try-restart', '--no-block', '--', ...services], signal)
   },
+  exec: runInService,
   openGate,
 }
 

@@ -48,6 +48,18 @@ it('files and sockets of the machine, and excluded places, are not saved', () =>
   expect([set?.excluded, set?.keep]).toEqual([['path:/srv/media'], { hourly: 24, yearly: 2 }])
 })
 
+it('each unit of a set has its own BackupCommand=, as it is written', () => {
+  const command = `sqlite3 /data/a.db ".backup '$DIRECTORY/.fleet-copy/a.db'"`
+  const set = setOf({
+    'db.service': service('StateDirectory=a', 'Backup=daily\nBackupMode=live\nBackupCommand=dump %p'),
+    'web.container': `[Container]\nImage=localhost/web:1\nVolume=web:/data\n[X-Fleet]\nMachineOf=db.service\nBackupCommand=${command}\n`,
+  })
+  expect(set?.commands).toEqual([
+    { unit: 'db.service', command: 'dump db' },
+    { unit: 'web.service', command },
+  ])
+})
+
 it('apply warns of a sticky companion whose data no line names', () => {
   const files = { 'db.service': service('StateDirectory=a', 'Backup=daily') }
   const warningsWith = (fleet: string) => {
@@ -77,6 +89,9 @@ it.each([
   ['StateDirectory=a', 'Backup=sometimes', 'not a valid value'],
   ['StateDirectory=a', 'Backup=daily\nBackupKeep=7', 'not a valid value'],
   ['StateDirectory=a', 'BackupMode=live', 'only beside Backup='],
+  ['StateDirectory=a', 'BackupCommand=dump', 'only beside Backup='],
+  ['StateDirectory=a', 'Backup=daily\nBackupCommand=dump', 'is for a backup without a stop'],
+  ['StateDirectory=a\nType=oneshot', 'Backup=daily\nBackupMode=live\nBackupCommand=dump', 'keeps running'],
   ['StateDirectory=a', 'Backup=daily\nGlobal=true', 'Global='],
   ['StateDirectory=a', 'Backup=daily\nSticky=no', 'Sticky=no'],
   ['StateDirectory=a', 'Backup=daily\nBackupExclude=/srv/typo', 'names no data'],

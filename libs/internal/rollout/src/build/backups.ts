@@ -42,7 +42,7 @@ function backupUnitsOf(set: readonly PlacedDraft[], { lineOf, problems }: Contex
   const configured = set.filter((draft) => settingsOf(draft).schedule !== undefined)
   const owner = configured.find(({ name }) => !isInstantiated(name) || name === groupOf(name)) ?? configured[0]
   for (const draft of set.filter((each) => !configured.includes(each))) {
-    const keys = owner === undefined ? [...optionKeys, 'BackupExclude'] : optionKeys
+    const keys = owner === undefined ? [...optionKeys, 'BackupExclude', 'BackupCommand'] : optionKeys
     for (const key of keys.filter((each) => hasKey(draft, each)))
       refuse(draft, key, `${key}= works only beside Backup=`, 'add Backup=daily, or remove the line')
   }
@@ -53,7 +53,7 @@ function backupUnitsOf(set: readonly PlacedDraft[], { lineOf, problems }: Contex
   const places = set.flatMap((draft) => describeUnit(draft).data.places)
   const unnamed = set.flatMap((draft) => describeUnit(draft).data.unnamed.map((data) => ({ draft, ...data })))
   const excludes = set.flatMap((draft) => settingsOf(draft).excludes.map((word) => ({ draft, word })))
-  const comparable = (draft: PlacedDraft): string => JSON.stringify({ ...settingsOf(draft), excludes: [] })
+  const comparable = (draft: PlacedDraft): string => JSON.stringify({ ...settingsOf(draft), excludes: [], command: '' })
   if (parseCalendar(schedule) === undefined) {
     const remedy = 'write a calendar expression as for OnCalendar=, such as daily or 03:30'
     refuse(owner, 'Backup', `“${schedule}” is not a valid value of Backup=`, remedy)
@@ -76,6 +76,11 @@ function backupUnitsOf(set: readonly PlacedDraft[], { lineOf, problems }: Contex
   for (const other of configured.filter((draft) => comparable(draft) !== comparable(owner))) {
     const message = `${other.name} shares a machine with ${name}, so they have one backup, but their settings differ`
     refuse(other, 'Backup', message, `keep the Backup lines only in ${path}`)
+  }
+  for (const draft of set.filter((each) => settingsOf(each).command !== undefined)) {
+    // The default is not changed silently: data of the set that no command copies loses its consistent snapshot.
+    if (settingsOf(owner).mode !== 'live')
+      refuse(draft, 'BackupCommand', 'BackupCommand= is for a backup without a stop', `add BackupMode=live to ${path}`)
   }
   const keys = [...places.map(dataKey), ...unnamed.map((data) => data.name)]
   const namesData = (word: string): boolean => keys.some((key) => dataOverlaps(key, excludedKey(word)))

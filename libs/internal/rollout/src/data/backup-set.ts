@@ -56,9 +56,11 @@ export const backupSetSchema = v.object({
   /** A calendar expression. */
   schedule: v.string(),
   mode: v.picklist(['stop', 'live']),
+  /** The `BackupCommand=` of each unit that has one; absent if none has. */
+  commands: v.optional(v.array(v.object({ unit: v.string(), command: v.string() }))),
   /** How many snapshots to keep, as in restic's `--keep-hourly` and so on. */
   keep: v.record(v.picklist(['hourly', 'daily', 'weekly', 'monthly', 'yearly']), v.number()),
-  /** The longest time for which a backup may keep the units stopped. */
+  /** The longest time for which a backup may keep the units stopped, or each of `commands` may run. */
   pauseMs: v.number(),
 })
 
@@ -117,6 +119,10 @@ export function readBackupSet(
   const excluded = uses.filter(({ key }) => isExcluded(key)).map(({ place }) => dataName(place))
   // `apply` refuses unnamed data without `BackupExclude=`, but a companion may come from elsewhere.
   const unnamed = members.flatMap((member) => describeUnit(member).data.unnamed.map(({ name }) => name))
+  const commands = members.flatMap(({ name, options }) => {
+    const { command } = readBackupSettings(name, options)
+    return command === undefined ? [] : { unit: name, command }
+  })
   const { unit, schedule, mode, keep, pauseMs } = owner
   return {
     application,
@@ -128,6 +134,7 @@ export function readBackupSet(
     excluded: [...new Set([...excluded, ...unnamed])],
     schedule,
     mode,
+    ...(commands.length > 0 && { commands }),
     keep,
     pauseMs,
   }
