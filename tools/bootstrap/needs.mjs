@@ -95,6 +95,7 @@ export const needs = {
   patroni: fromDebian(40, ['patroni', 'pg_ctlcluster'], ['patroni', 'python3-etcd', 'postgresql']),
   kubernetes: fromCondaForge(40, 'kube-apiserver', 'kubernetes-server=1.34'),
   postgresql17: fromCondaForge(20, 'pg_upgrade', 'postgresql=17'),
+  seaweedfs: fromCondaForge(15, 'weed', 'seaweedfs=4'),
   'docker-compose': fromCondaForge(10, 'docker-compose', 'docker-compose=5'),
   traefik: fromCondaForge(15, 'traefik', 'traefik'),
   nomad: fromCondaForge(15, 'nomad', 'nomad'),

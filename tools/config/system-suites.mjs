@@ -61,6 +61,8 @@ const byEngine = '^(?!.*after the loss)'
 
 const compose = { ...installed('compose'), needs: ['package', 'rootfs-containers', 'postgresql17', 'docker-compose'] }
 
+const postgres = { ...installed('postgres'), needs: ['package', 'rootfs-containers', 'postgresql17', 'seaweedfs'] }
+
 /** Read by vitest.config.ts. */
 const downloads = { CLUSTER_TEST_DOWNLOADS: '1' }
 
@@ -150,7 +152,8 @@ export const systemSuites = [
     env: { CLUSTER_LAB_CONTAINERS: 'docker' },
   },
   { ...installed('failures'), needs: ['package', 'rootfs-containers', 'chromium'] },
-  { ...installed('data', 'containers'), needs: ['package', 'rootfs-containers', 'postgresql17'] },
+  installed('data', 'containers'),
+  postgres,
   compose,
   cloudConfig('cloud-config', 'cloud-config', 'containers'),
   cloudConfig('cloud-config-docker', 'docker-subnet', 'containers'),
@@ -159,6 +162,7 @@ export const systemSuites = [
 
   onDebian13(containers('podman', 'failure-scenarios quadlet')),
   onDebian13(compose),
+  onDebian13(postgres, 'the example'),
   onDebian13(installed('podman', 'containers')),
   onDebian13(installed('name-podman', 'containers')),
   onDebian13(installed('docker', 'containers')),

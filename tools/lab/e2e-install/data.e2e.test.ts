@@ -1,16 +1,11 @@
 /** docs/databases.md on packaged machines: PostgreSQL as a service and in a container, under a stream of inserts. */
-import { cpSync, realpathSync, rmSync } from 'node:fs'
-import { dirname } from 'node:path'
-import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
+import { rmSync } from 'node:fs'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
-import { runOrThrow } from '../src/command.ts'
 import { machinesRunning } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import { attempt, openDataCluster, resticEnvironment, untilSucceeds, workers, writeFiles } from './data-lab.ts'
 import type { GuideLab } from './guide.ts'
-
-const blocks = readMarkedBlocks('databases.md')
-const block = (mark: string): string => blocks.get(mark) ?? 'false'
+import { askScript, block, exampleFiles } from './postgres-lab.ts'
 
 let cluster: GuideLab
 const sh = (script: string, machine = 'm1'): Promise<string> => cluster.sh(machine, `cd /home\n${script}`)
@@ -22,8 +17,7 @@ type Database = keyof typeof databases
 const both = <Value>(work: (name: Database) => Promise<Value>) => Promise.all([work('db'), work('ledger')])
 
 const files = {
-  'store/db.service': block('file:store/db.service'),
-  'store/start-db': block('file:store/start-db'),
+  ...exampleFiles('store'),
   'restic.env': resticEnvironment('store'),
   'store/web@.service': `[Service]
 ExecStart=/bin/busybox httpd -f -p \${PORT} -h \${FLEET_FILES}/site
@@ -60,9 +54,7 @@ Restart=always
 Port=5433
 HealthCheck=exec /usr/lib/postgresql/15/bin/pg_isready -h 127.0.0.1 -p 5433
 Backup=daily`,
-  /** Runs one statement on whichever machine has the database, also under another name. */
-  ask: `PGCONNECT_TIMEOUT=2 PGPASSWORD=$(cat /home/db-password) exec /usr/lib/postgresql/15/bin/psql -XqAt -U postgres \\
--h 172.30.0.12,172.30.0.13 -p "$1" -v ON_ERROR_STOP=1 -f -`,
+  ask: askScript,
   /** PostgreSQL prints a number only after its row is committed. */
   insert: `while sleep 1; do
   while echo 'insert into rows default values returning id;'; do sleep 0.1; done | sh /home/ask $1 >> /home/acknowledged-$1
@@ -110,6 +102,7 @@ beforeEach(({ onTestFailed }) =>
 
 it('the first apply starts the database, creates the repository and makes a backup', async () => {
   await sh('chmod +x store/site/cgi-bin/count; fleetctl cordon node3')
+  for (const node of ['node2', 'node3']) await sh(`fleetctl machine label --yes ${node} postgres=yes`)
   const [printed] = await Promise.all([
     sh(`exec 2>&1\n${block('db:apply')}`),
     sh(
@@ -118,7 +111,9 @@ it('the first apply starts the database, creates the repository and makes a back
   ])
   expect(printed).toContain('db.service is backed up')
   await sh('fleetctl uncordon node3')
-  expect(await untilSucceeds(cluster, 'm1', `cd /home; ${block('db:connect')}`)).toContain('PostgreSQL 15')
+  expect(await untilSucceeds(cluster, 'm1', `cd /home; exec < /dev/null; ${block('db:connect')}`)).toContain(
+    'PostgreSQL 15',
+  )
   await both(async (name) => {
     await ask(name, 'create table rows (id serial primary key)')
     await sh(`systemd-run --unit insert-${name} -p IgnoreSIGPIPE=no sh /home/insert ${databases[name]}`)
@@ -212,27 +207,12 @@ it('after the loss of the machine with its disk, the web instances find the rest
     await until(() => askWeb(instance), { what: `web@${instance}`, is: (text) => text === count })
 })
 
-it('a major upgrade keeps the rows', async () => {
-  const home = await homeOf('db')
-  const count = await ask('db', 'select count(*) from rows')
-  // Debian has one major version in each release, so the second one is conda-forge's. It finds its files by their prefix.
-  const prefix = dirname(dirname(realpathSync((await runOrThrow('sh', ['-c', 'command -v pg_upgrade'])).trim())))
-  cpSync(prefix, `${cluster.downloads}/17`, { recursive: true, verbatimSymlinks: true })
-  await sh(
-    `mkdir -p ${prefix} /usr/lib/postgresql/17
-    for at in ${prefix} /usr/lib/postgresql/17; do mount --bind /root/download/17 $at; done`,
-    home,
-  )
-  await sh(block('db:upgrade'))
-  expect(await ask('db', 'select count(*) from rows; show server_version')).toMatch(new RegExp(`^${count}17\\.`))
-})
-
 it('without the application, restic alone gives the data back, and apply --restore the database', async () => {
   const home = await homeOf('db')
   const count = await ask('db', 'insert into rows default values; select count(*) from rows')
   await sh(`${block('db:backup')}\nfleetctl destroy --yes --have-backup-password store/`)
   await sh('rm -r /var/lib/store', home)
-  expect(await sh(block('db:restic'))).toMatch(/^15\n17\n/m)
+  expect(await sh(block('db:restic'))).toMatch(/^15\n/m)
   await sh(block('db:apply-restore'))
   expect(await ask('db', 'select count(*) from rows')).toBe(count)
 })

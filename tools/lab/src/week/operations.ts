@@ -48,7 +48,7 @@ export async function perform(
       return type(changeWebLogin)
     case 'change-database-password':
       // The new password is left over if psql has failed, as during the pause of a scheduled backup.
-      return type(`until ${block('db:password')} do [ -e new-password ]; sleep 1; done`)
+      return type(block('db:password'))
     case 'back-up':
       return type(`${block('db:backup')}\nfleetctl backup --nightly`)
     case 'move-web':

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { prepareDataMachines, resticEnvironment, writeFiles } from '../../e2e-install/data-lab.ts'
 import { type GuideLab, installPackages } from '../../e2e-install/guide.ts'
+import { exampleFiles } from '../../e2e-install/postgres-lab.ts'
 import { node } from '../../e2e-install/web-load.ts'
 import { LabError } from '../errors.ts'
 import { repositoryFolder } from '../repository.ts'
@@ -48,7 +49,7 @@ export const addressOf = ({ lab }: GuideLab, machine: Machine): string =>
 /** Runs a script in the folder with the applications, and gives its stdout. */
 export const operate = ({ sh }: GuideLab, script: string): Promise<string> => sh('m1', `cd /home\n${script}`)
 
-/** A script that runs SQL as the superuser. It waits for the database, which a scheduled backup may have paused. */
+/** A script that runs SQL as the superuser. It waits for the database, which may be starting. */
 export const sql = (statements: string): string => `for attempt in $(seq 120); do
   PGPASSWORD=$(cat db-password) psql -h db.cluster.internal -U postgres -1qAtc "${statements}" && break
   [ $attempt -lt 120 ]; sleep 1
@@ -63,10 +64,12 @@ ${sql('drop role if exists $old')}`
 
 const program = (name: string): string => readFileSync(`${repositoryFolder}/tools/lab/src/week/${name}`, 'utf8')
 
+const databaseFiles = exampleFiles('store')
+
 const applicationFiles = (cluster: GuideLab) => ({
   'restic.env': resticEnvironment('store', undefined, addressOf(cluster, clientMachine)),
-  'store/db.service': `${block('file:store/db.service', 'Backup=*:0/3')}MachineLabel=data=true\nBackupKeep=30d`,
-  'store/start-db': block('file:store/start-db'),
+  ...databaseFiles,
+  'store/db.service': `${databaseFiles['store/db.service']}Backup=*:0/3\nBackupKeep=30d`,
   'edge/edge.service': block('file:edge/edge.service'),
   'edge/Caddyfile': block('file:edge/Caddyfile'),
 })
@@ -112,7 +115,7 @@ export async function deployStack(cluster: GuideLab): Promise<void> {
   await operate(
     cluster,
     `fleetctl cluster renew; fleetctl secret init
-    ${[...edgeMachines.map(label('edge=true')), ...dataMachines.map(label('data=true'))].join('\n')}
+    ${[...edgeMachines.map(label('edge=true')), ...dataMachines.map(label('postgres=yes'))].join('\n')}
     ${block('db:apply')}
     ${sql('create table rows (id integer primary key); create role web; grant select, insert on rows to web')}
     echo nobody > web-user; ${changeWebLogin}`,
