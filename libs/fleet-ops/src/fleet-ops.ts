@@ -259,9 +259,9 @@ export type FleetOps = {
   readonly logs: (name: string, options?: LogOptions) => Promise<readonly MergedLogLine[]>
   /** Yields the last lines and then each new one, until `signal` fires. It follows instances that move, and reconnects. */
   readonly followLogs: (name: string, options?: FollowLogOptions) => AsyncIterable<MergedLogLine>
-  /** What has happened in the cluster, or to `name`, oldest first. The cluster keeps 40 events of each subject. */
+  /** The events of the cluster, or of `name`, oldest first. The cluster keeps 40 events of each subject. */
   readonly events: (name?: string, options?: EventOptions) => Promise<readonly RecordedEvent[]>
-  /** Yields those events and then each new one, until `signal` fires. It waits through an outage. */
+  /** Yields the stored events and then each new one, until `signal` fires. It waits through an outage. */
   readonly followEvents: (name?: string, options?: EventOptions) => AsyncIterable<RecordedEvent>
 
   /** Creates the cluster's key for secrets, once. Keep the result outside the cluster: a restore needs it. */

@@ -3,7 +3,7 @@
  * type of a wrong string or object but never its content, which may be a key or a password.
  */
 
-/** What an argument must be. `expected` completes the sentence "… is a number, expected …". */
+/** A rule for one argument. `expected` completes the sentence "… is a number, expected …". */
 export type ArgumentRule = {
   readonly expected: string
   readonly test: (value: unknown) => boolean
@@ -14,7 +14,7 @@ export type ArgumentRule = {
   readonly diagnose?: ((value: unknown) => Fault | undefined) | undefined
 }
 
-/** What is wrong: a predicate such as "is empty", or an item that breaks a rule of its own. */
+/** The fault of a refused value: a predicate such as "is empty", or an item that breaks a rule of its own. */
 type Fault = string | { readonly index: number; readonly item: unknown; readonly rule: ArgumentRule }
 
 type Rules = Readonly<Record<string, ArgumentRule>>
