@@ -29,8 +29,8 @@ export const rolloutBugs: readonly Mutation[] = [
     name: 'ready-is-passed',
     about: 'a spare passes as soon as it is ready',
     file: planner('instance-timer'),
-    find: 'nowMs >= endOf(readySinceMs, minReadyMs)',
-    replace: 'nowMs >= endOf(readySinceMs, 0)',
+    find: 'nowMs >= readySinceMs + minReadyMs',
+    replace: 'nowMs >= readySinceMs',
   },
   {
     name: 'missing-is-lost',

@@ -3,7 +3,7 @@ import { createFakeCluster, group } from '../../test/fake-cluster.ts'
 import type { StepWait } from '../facts/wait.ts'
 import type { Step } from '../steps.ts'
 import { admitSteps, type Candidate } from './admission.ts'
-import { observeInstances } from './instances.ts'
+import { keepTimers, observeInstances } from './instances.ts'
 import type { Observation, ObservedMachine, Run } from './observation.ts'
 
 type Facts = {
@@ -136,13 +136,14 @@ describe('an update overlaps the one before it', () => {
   function admitNext(facts: { isOver?: boolean; asksToMove?: boolean; others?: readonly Step[] }) {
     const { observation: cluster, put, pass, steps } = createFakeCluster()
     for (const number of [1, 2, 3])
-      put(`web@${number}`, group('web@', 'v2', 'MaxUnavailable=1', 'MinReadySec=0'), { machine: `m${number}` })
+      put(`web@${number}`, group('web@', 'v2', 'MaxUnavailable=1', 'MinReadySec=5'), { machine: `m${number}` })
     pass(2)
+    const round = { cluster, timers: new Map(), nowMs: 5000, wallMs: 0, plannedSteps: new Map() }
+    keepTimers(round, 'web@.service', observeInstances({ ...round, nowMs: 0 }, 'web@.service'))
     const hash = cluster.unit('web@1.service')?.hash
     const earlier: Step = { kind: 'update', unit: 'web@1.service', machine: 'm1', hash, cause }
     steps.set('web@.service', { steps: [earlier] })
     steps.set('db.service', { steps: facts.others ?? [] })
-    const round = { cluster, timers: new Map(), nowMs: 0, wallMs: 0, plannedSteps: new Map() }
     const instances = [...observeInstances(round, 'web@.service')]
     const spares = instances.splice(2)
     const candidates = instances.flatMap((instance): Candidate[] => {

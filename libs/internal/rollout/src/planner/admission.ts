@@ -54,7 +54,7 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
   const admitted: Candidate[] = []
   const requests: QuiesceRequest[] = []
   if (candidates.length === 0) return { admitted, requests, waits: [], wakeAtMs: Number.POSITIVE_INFINITY }
-  const others = [...stepsOfOtherGroups(round, input.group)]
+  const others = stepsOfOtherGroups(round, input.group)
   const moves = new Map(
     others.filter(({ kind }) => kind === 'move').flatMap((step) => keysOf(step).map((key) => [key, step])),
   )
@@ -175,9 +175,12 @@ export const compareByTurn = (one: Instance, other: Instance): number =>
 
 const isReadyInStep = ({ availability, step }: Instance): boolean => availability === 'ready' && step !== undefined
 
-function* stepsOfOtherGroups({ cluster, plannedSteps }: Round, group: string): Iterable<Step> {
-  for (const [name, { steps }] of cluster.allSteps()) if (name !== group && !plannedSteps.has(name)) yield* steps
-  for (const [name, steps] of plannedSteps) if (name !== group) yield* steps
+/** The steps that this round has planned for a group replace the stored ones. */
+function stepsOfOtherGroups({ cluster, plannedSteps }: Round, group: string): readonly Step[] {
+  const stored = Array.from(cluster.allSteps(), ([name, { steps }]) => [name, steps] as const)
+  const byGroup = new Map<string, readonly Step[]>([...stored, ...plannedSteps])
+  byGroup.delete(group)
+  return [...byGroup.values()].flat()
 }
 
 /** The other units that a step takes down: the companions of a move, or the units that systemd restarts with this one. */

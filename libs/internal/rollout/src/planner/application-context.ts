@@ -7,12 +7,19 @@ import {
 } from '../application.ts'
 import type { StepCause } from '../facts/cause.ts'
 import type { Revision } from '../revision.ts'
+import { wantedRecord } from '../revision-instances.ts'
+import { type Observation, storedUnits, type UnitText } from './observation.ts'
 import { type GroupSpec, type ParsedRevision, parseRevision } from './parsed-revision.ts'
 import type { Round } from './round.ts'
 import { allowsAutoRollback, needsStep, settingsOf } from './unit-text.ts'
 
 /** The content of an application's newest revision and of its good one. */
-export type Contents = { readonly last: ParsedRevision; readonly good: ParsedRevision | undefined }
+export type Contents = {
+  readonly last: ParsedRevision
+  readonly good: ParsedRevision | undefined
+  /** The good revision, unless it has units whose data has passed to others, or names secrets that may be deleted. */
+  readonly rollbackTarget: ParsedRevision | undefined
+}
 
 type StateRow = {
   /** The revision that the groups are brought to. `none`: they keep what they have. */
@@ -47,6 +54,8 @@ export type ApplicationContext = {
   readonly isRollback: boolean
   /** The cause of its steps. */
   readonly cause: StepCause
+  /** The units that the update has yet to start. */
+  readonly unitsToStart: ReadonlySet<string>
 }
 
 /** One group in the revisions that matter. */
@@ -71,13 +80,18 @@ export function readContext(
 ): ApplicationContext | undefined {
   const contents = readContents(application, revisionOf)
   if (contents === undefined) return undefined
-  const { goal, cause } = applicationStates[application.state]
-  const last = application.revisions.at(-1)
+  const { cause } = applicationStates[application.state]
   const isRolling = cause === 'update'
-  const isRollback = cause === 'rollback' || (isRolling && last?.cause.kind === 'rollback')
-  const revision = (goal === 'good' ? application.good : last?.number) ?? 0
-  const isUpdating = cause !== 'drift'
-  return { name, application, contents, isRolling, isUpdating, isRollback, cause: { kind: cause, revision } }
+  return {
+    name,
+    application,
+    contents,
+    isRolling,
+    isUpdating: cause !== 'drift',
+    isRollback: cause === 'rollback' || (isRolling && application.revisions.at(-1)?.cause.kind === 'rollback'),
+    cause: { kind: cause, revision: wantedRecord(application)?.number ?? 0 },
+    unitsToStart: new Set(application.unitsToStart),
+  }
 }
 
 function readContents(
@@ -91,12 +105,13 @@ function readContents(
     parsed.set(number, parseRevision(revision, application.scale))
   }
   const { goal } = applicationStates[application.state]
+  const rollbackTarget = parsed.get(automaticRollbackTarget(application))
   // A halted update creates the missing units of the good revision, which is a rollback of those units.
-  const good = parsed.get(goal === 'none' ? automaticRollbackTarget(application) : application.good)
+  const good = goal === 'none' ? rollbackTarget : parsed.get(application.good)
   // Without its good revision, a rollback would take every unit for one that has to go.
   if (goal === 'good' && good === undefined) return undefined
   const last = [...parsed.values()].at(-1)
-  return last && { last, good }
+  return last && { last, good, rollbackTarget }
 }
 
 /** The groups that the application is to have. Its other groups are removed. */
@@ -105,21 +120,31 @@ export function groupSpecs(round: Round, context: ApplicationContext): readonly 
   const { goal } = applicationStates[context.application.state]
   if (goal === 'last')
     return [...last.groups].map(([name, spec]) => ({ name, goal: spec, good: good?.groups.get(name) }))
-  const names = new Set([...last.groups.keys(), ...(good?.groups.keys() ?? [])])
-  return [...names].flatMap((name): readonly GroupSpecs[] => {
-    const [inLast, inGood] = [last.groups.get(name), good?.groups.get(name)]
-    const stays = inLast === undefined ? isKeptAhead(round, inGood) : !mayRollBack(context, name)
-    if (goal === 'none' || stays) return [{ name, goal: undefined, good: inGood, failed: inLast }]
+  const kept = [...last.groups.values()].flatMap((failed): readonly GroupSpecs[] => {
+    const [name, inGood] = [failed.name, good?.groups.get(failed.name)]
+    if (goal === 'none' || !mayRollBack(context, name)) return [{ name, goal: undefined, good: inGood, failed }]
     return inGood === undefined ? [] : [{ name, goal: inGood, good: inGood }]
   })
+  const dropped = droppedGroups(context.contents).map((spec): GroupSpecs => {
+    const stays = goal === 'none' || isKeptAhead(round, spec)
+    return { name: spec.name, goal: stays ? undefined : spec, good: spec }
+  })
+  return [...kept, ...dropped]
 }
 
+/** The groups of the good revision that the newest one does not have. */
+export const droppedGroups = ({ last, good }: Contents): readonly GroupSpec[] =>
+  [...(good?.groups.values() ?? [])].filter(({ name }) => !last.groups.has(name))
+
 /** Whether a group with `AutoRollback=no` has a newer text than the good one, from an update that failed earlier. */
-const isKeptAhead = ({ cluster }: Round, good: GroupSpec | undefined): boolean =>
-  [...(good?.instances ?? [])].some(([name, text]) => {
-    const unit = cluster.unit(name)
-    return unit !== undefined && !settingsOf(unit).autoRollback && needsStep(unit, text)
-  })
+const isKeptAhead = ({ cluster }: Round, good: GroupSpec): boolean =>
+  unitsWithText(cluster, good.instances).some(
+    ({ unit, text }) => !settingsOf(unit).autoRollback && needsStep(unit, text),
+  )
+
+/** The stored units among those of `texts`, each with the text that it is to have. */
+export const unitsWithText = (cluster: Observation, texts: ReadonlyMap<string, UnitText>) =>
+  [...texts].flatMap(([name, text]) => storedUnits(cluster, [name]).map((unit) => ({ unit, text })))
 
 /** A group that ran before the application took it over has no text to go back to, and must not be removed. */
 export function mayRollBack({ application, contents }: ApplicationContext, group: string): boolean {

@@ -1,10 +1,10 @@
 /** The record of an application when its update begins, fails or ends. */
-import { type Application, automaticRollbackTarget, type UpdateFailure, withLastRecord } from '../application.ts'
+import { type Application, type UpdateFailure, withLastRecord } from '../application.ts'
 import { createPredecessorFinder } from '../renames.ts'
 import { groupOf } from '../steps.ts'
-import { type ApplicationContext, mayRollBack } from './application-context.ts'
+import { type ApplicationContext, droppedGroups, mayRollBack } from './application-context.ts'
 import type { GroupProgress } from './group-progress.ts'
-import type { ParsedRevision } from './parsed-revision.ts'
+import type { GroupSpec } from './parsed-revision.ts'
 import { beginProbation } from './probation.ts'
 import type { Round } from './round.ts'
 import { needsStart } from './update-group.ts'
@@ -15,14 +15,13 @@ export function beginUpdate(
   { name, application }: ApplicationContext,
   groups: readonly GroupProgress[],
 ): Application {
-  const unitsToStart = groups.flatMap(({ goal, instances }) => {
-    if (goal === undefined) return []
+  const unitsToStart = groups.flatMap(({ goal, goalTexts, instances }) => {
     const idle = new Set(instances.filter(needsStart).map(({ unit }) => unit.name))
-    return [...goal.instances.keys()].filter((unitName) => {
+    return [...goalTexts.keys()].filter((unitName) => {
       const unit = cluster.unit(unitName)
       // A new anchor is loaded before its turn, and started in it.
-      if (unit === undefined) return goal.isAnchor && goal.targetState === 'launched'
-      return unit.targetState !== goal.targetState || idle.has(unitName)
+      if (unit === undefined) return goal?.isAnchor && goal.targetState === 'launched'
+      return unit.targetState !== goal?.targetState || idle.has(unitName)
     })
   })
   const takenOver = groups
@@ -38,38 +37,33 @@ export function beginUpdate(
 /** Begins the rollback of an update that has failed, or halts the update. */
 export function failUpdate(context: ApplicationContext, failure: UpdateFailure): Application {
   const { application, contents } = context
-  const { last, good } = contents
+  const { last, rollbackTarget } = contents
   if (application.state === 'rolling-back') {
     return { ...withLastRecord(application, { outcome: 'halted' }), state: 'halted', rollbackFailure: failure }
   }
-  const hasWayBack = good !== undefined && automaticRollbackTarget(application) !== undefined
-  if (!hasWayBack || !mayRollBack(context, groupOf(failure.unit)) || wouldRunTwice(context)) {
+  if (rollbackTarget === undefined || !mayRollBack(context, groupOf(failure.unit)) || wouldRunTwice(context)) {
     return { ...withLastRecord(application, { outcome: 'halted', failure }), state: 'halted' }
   }
   // The failed revision may have changed the target states of these groups, or begun to remove them.
-  const changed = [...good.groups.values()].filter(
+  const changed = [...rollbackTarget.groups.values()].filter(
     ({ name, targetState }) => last.groups.get(name)?.targetState !== targetState,
   )
   const unitsToStart = [
-    ...new Set([...(application.unitsToStart ?? []), ...changed.flatMap(({ instances }) => [...instances.keys()])]),
+    ...new Set([...context.unitsToStart, ...changed.flatMap(({ instances }) => [...instances.keys()])]),
   ]
   return { ...withLastRecord(application, { failure }), state: 'rolling-back', unitsToStart }
 }
 
 /** Whether a rollback would start a renamed unit again, while its successor stays. */
 function wouldRunTwice(context: ApplicationContext): boolean {
-  const { contents } = context
-  const unitsOf = (revision?: ParsedRevision) =>
-    [...(revision?.groups.values() ?? [])].flatMap(({ instances }) =>
-      Array.from(instances, ([name, text]) => ({ name, ...text })),
-    )
-  const before = new Map(unitsOf(contents.good).map((unit) => [unit.name, unit]))
-  const predecessorsOf = createPredecessorFinder(
-    [...before.values()].filter(({ name }) => !contents.last.groups.has(groupOf(name))),
-  )
-  return unitsOf(contents.last).some(
-    (unit) => predecessorsOf(unit, before.get(unit.name)).length > 0 && !mayRollBack(context, groupOf(unit.name)),
-  )
+  const { last, good } = context.contents
+  const unitsOf = ({ instances }: GroupSpec) => Array.from(instances, ([name, text]) => ({ name, ...text }))
+  const predecessorsOf = createPredecessorFinder(droppedGroups(context.contents).flatMap(unitsOf))
+  const staying = [...last.groups.values()].filter(({ name }) => !mayRollBack(context, name))
+  return staying.flatMap(unitsOf).some((unit) => {
+    const before = good?.groups.get(groupOf(unit.name))?.instances.get(unit.name)
+    return predecessorsOf(unit, before && { name: unit.name, ...before }).length > 0
+  })
 }
 
 /** Ends an update or a rollback whose groups are all through. */

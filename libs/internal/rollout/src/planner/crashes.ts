@@ -2,9 +2,9 @@
  * Counts the crashes of a revision over all its instances and spares. They are stored with the application, because a
  * spare goes away with its count, and a leader with its timers.
  */
-import type { Application, UpdateFailure } from '../application.ts'
-import { restartsOf } from './instance-timer.ts'
-import { exitsMax, type Instance, withProblem } from './instances.ts'
+import type { Application } from '../application.ts'
+import { idleTimer } from './instance-timer.ts'
+import { exitsMax, failureOf, type Instance } from './instances.ts'
 import type { Round } from './round.ts'
 
 /** A crash that the leader has seen. `run` tells it from the other crashes of the instance. */
@@ -14,11 +14,11 @@ const quietMsMin = 60_000
 /** A process that has stayed up for this long has proven its text. */
 export const provenMs = 300_000
 
-/** The automatic restarts of an instance since systemd's count was `since`. Default: since the update began. */
-export function crashesOf(instance: Instance, since = 0): readonly Crash[] {
-  const { now, atUpdate } = restartsOf(instance.timer)
-  const length = Math.min(exitsMax, now - Math.max(atUpdate, since))
-  return Array.from({ length }, (_, back) => ({ instance, run: `${instance.machine} ${now - back}` }))
+/** The last automatic restarts of an instance since the update began, at most `limit`. */
+export function crashesOf(instance: Instance, limit = exitsMax): readonly Crash[] {
+  const { count, sinceUpdate } = instance.timer.restarts
+  const length = Math.min(exitsMax, limit, sinceUpdate)
+  return Array.from({ length }, (_, back) => ({ instance, run: `${instance.machine} ${count - back}` }))
 }
 
 /**
@@ -33,11 +33,9 @@ export function addCrashes(application: Application, seen: readonly Crash[], lim
   const [first] = added
   if (first === undefined) return undefined
   const crashes = [...known, ...added.map(({ instance, run }) => ({ instance: instance.key, run }))].slice(0, exitsMax)
-  const { unit, machine, timer } = first.instance
-  const failure: UpdateFailure | undefined =
-    crashes.length < limit
-      ? undefined
-      : { unit: unit.name, machine, ...withProblem({ kind: 'exits', count: crashes.length }, timer?.problem) }
+  const { instance } = first
+  const reason = { kind: 'exits', count: crashes.length } as const
+  const failure = crashes.length < limit ? undefined : failureOf(instance, reason, instance.timer.problem)
   return { application: { ...application, crashes }, failure }
 }
 
@@ -46,12 +44,12 @@ export function addCrashes(application: Application, seen: readonly Crash[], lim
  * twice as long as before, within one to five minutes. `untilMs` is monotonic.
  */
 export function findSuspect({ nowMs }: Round, { crashes = [] }: Application, judged: readonly Instance[]) {
-  for (const instance of judged) {
-    const { key, timer } = instance
-    if (timer === undefined || !crashes.some((each) => each.instance === key)) continue
-    const quietMs = Math.min(provenMs, Math.max(quietMsMin, 2 * (timer.previousRunMs ?? 0)))
-    const untilMs = Math.max(timer.invokedAtMs, timer.restartedAtMs ?? 0) + quietMs
-    if (nowMs < untilMs) return { instance, untilMs }
-  }
-  return undefined
+  return judged
+    .filter(({ key, timer }) => timer !== idleTimer && crashes.some(({ instance }) => instance === key))
+    .map((instance) => {
+      const { previousRunMs, invokedAtMs, restartedAtMs } = instance.timer
+      const quietMs = Math.min(provenMs, Math.max(quietMsMin, 2 * previousRunMs))
+      return { instance, untilMs: Math.max(invokedAtMs, restartedAtMs) + quietMs }
+    })
+    .find(({ untilMs }) => nowMs < untilMs)
 }

@@ -1,27 +1,20 @@
 /** Compares one group of an application with its revisions: which instances are outdated, changed, or have failed. */
 import { hasMetadata, hasRequiredLabels } from '@cluster/scheduler/internal'
-import { readFleetSettings } from '@cluster/unit-file/internal'
-import { automaticRollbackTarget } from '../application.ts'
-import type { ApplicationContext, GroupSpecs } from './application-context.ts'
+import { type ApplicationContext, type GroupSpecs, unitsWithText } from './application-context.ts'
 import { crashesOf } from './crashes.ts'
-import {
-  hasPassed,
-  type Instance,
-  isStopped,
-  keepTimers,
-  observeInstances,
-  storedFailure,
-  waitForInstance,
-} from './instances.ts'
+import { hasPassed, type Instance, isStopped, keepTimers, observeInstances, waitForInstance } from './instances.ts'
 import type { UnitText } from './observation.ts'
 import type { GroupSpec } from './parsed-revision.ts'
 import { type WaitRule, waitByPhase } from './phases.ts'
 import type { Round } from './round.ts'
-import { isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
+import { expandedSettingsOf, isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
+
+/** The instances of a group in one revision, with their texts. It has none if the revision lacks the group. */
+const textsOf = (spec: GroupSpec | undefined): GroupSpec['instances'] => spec?.instances ?? new Map()
 
 /** The units that a group is to have. */
 export const instanceNamesOf = ({ goal, good, failed }: GroupSpecs): readonly string[] =>
-  (goal === undefined ? [good, failed] : [goal]).flatMap((spec) => [...(spec?.instances.keys() ?? [])])
+  (goal === undefined ? [good, failed] : [goal]).flatMap((spec) => [...textsOf(spec).keys()])
 
 /** An instance with the text that the update gives it. */
 type Wanted = {
@@ -40,57 +33,60 @@ export type GroupProgress = ReturnType<typeof observeGroup>
 export function observeGroup(round: Round, context: ApplicationContext, specs: GroupSpecs) {
   const { application, isRolling, isUpdating } = context
   const { name, goal, good, failed } = specs
+  const goalTexts = textsOf(goal)
   // An instance with a text of its own has its own settings, too.
-  const haveOneText = goal !== undefined && [...goal.instances.values()].every((text) => text === goal.text)
+  const haveOneText = [...goalTexts.values()].every((text) => text === goal?.text)
   const all = observeInstances(round, name, {
     update: `${application.revisions.at(-1)?.number} ${isRolling}`,
     isUpdating,
-    text: haveOneText ? goal.text : undefined,
+    text: haveOneText ? goal?.text : undefined,
   })
   keepTimers(round, name, all)
   const comparison = compareWithGoal(round, context, specs, all)
   const { instances, surplus, instanceNames, wanted, outdated, goalOf } = comparison
 
-  const isJudged = (instance: Instance): boolean => isJudgedByUpdate(round, context, specs, comparison, instance)
-  const broken = all.find((instance) => instance.failure !== undefined && isJudged(instance))
-  const servers = isRolling ? all.filter((instance) => !isJob(instance.unit) && isJudged(instance)) : []
+  const judged = isUpdating ? all.filter((each) => isJudgedByUpdate(round, context, specs, comparison, each)) : []
+  const servers = isRolling ? judged.filter(({ unit }) => !isJob(unit)) : []
   // A program may exit until what it needs is up. In a new group, such exits count only against their own instance.
   const crashes = servers.flatMap((instance) =>
-    crashesOf(instance, good === undefined ? (instance.timer?.restartsAtFirstPass ?? Number.POSITIVE_INFINITY) : 0),
+    crashesOf(instance, good === undefined ? instance.timer.restarts.sinceFirstPass : undefined),
   )
 
   const { unproven, starting } = findAwaited(round, context, specs, comparison)
-  const awaited = isUpdating ? (unproven ?? starting) : undefined
+  const [awaited] = isUpdating ? [...unproven, ...starting] : []
   const { canaryRoom, isAtCanary } = countCanaries(context, specs, wanted)
-  const isStored = isGoalStored(round, context, goal)
   const isThrough =
     outdated.every(({ instance }) => isStopped(instance)) &&
-    unproven === undefined &&
+    unproven.length === 0 &&
     canaryRoom === Number.POSITIVE_INFINITY
   return {
     name,
     goal,
     good,
-    /** False if the good revision has units whose data has passed to others, or names secrets that may be deleted. */
-    mayCreateGood: automaticRollbackTarget(application) !== undefined,
+    /** The group in the revision to which a failed update returns by itself. */
+    rollbackTarget: context.contents.rollbackTarget?.groups.get(name),
     failed,
     instances,
     surplus,
     instanceNames,
     outdated,
+    goalTexts,
+    /** The units of the goal that exist. */
+    goalUnits: unitsWithText(round.cluster, goalTexts),
     goalOf,
-    isJudged,
+    /** The instances and spares whose failure is the fault of the update. `Recover=` applies to the others. */
+    judged: new Set(judged),
     /** The instances and spares whose crashes count against the revision. */
     servers,
     crashes,
-    failure: broken && storedFailure(broken, broken.failure),
+    failure: judged.find(({ failure }) => failure !== undefined)?.failure,
     /** How many more instances may get the new text before `promote`. */
     canaryRoom,
     isAtCanary,
     /** Whether every instance that is meant to run has its new text, and has passed if that has changed it. */
     isThrough,
     /** Whether the groups that come after this one may begin. */
-    isUpdated: isStored && isThrough,
+    isUpdated: isGoalStored(round, context, goal) && isThrough,
     /** The instance that keeps the update from ending. */
     waitsFor: awaited && waitForInstance(round, awaited),
   }
@@ -129,16 +125,16 @@ function compareWithGoal(round: Round, context: ApplicationContext, specs: Group
 
 const hasText = ({ instance, text }: Wanted): boolean => instance.hash === text.hash
 
-/** Whether a failure of the instance is the fault of the update. Otherwise `Recover=` applies to the instance. */
+/** Whether a failure of the instance is the fault of the update that is under way. */
 function isJudgedByUpdate(
   { cluster }: Round,
-  { application, isUpdating, isRolling }: ApplicationContext,
+  { application, isRolling, unitsToStart }: ApplicationContext,
   { goal, good }: GroupSpecs,
   { isSurplus, outdated, changed }: Comparison,
   instance: Instance,
 ): boolean {
   const { unit, hash, availability } = instance
-  if (!isUpdating || application.unitsToStart?.includes(unit.name)) return false
+  if (unitsToStart.has(unit.name)) return false
   if (isSurplus(instance)) {
     if (hash !== goal?.text.hash || availability === 'unplaced') return false
     const isNewText = isRolling && needsStep(good?.text, goal.text)
@@ -151,7 +147,7 @@ function isJudgedByUpdate(
   return !application.isForced && (goodText === undefined || cluster.canPlace(unit.name, goodText))
 }
 
-/** Applies `waitByPhase`. `unproven`: the first changed instance to wait for. `starting`: the first of any. */
+/** Applies `waitByPhase`. `unproven`: the changed instances to wait for. `starting`: those that may still come up. */
 function findAwaited(
   { cluster }: Round,
   { application: { isForced } }: ApplicationContext,
@@ -170,8 +166,8 @@ function findAwaited(
     'unless-manual': ({ step }) => goal?.targetState !== 'loaded' || step !== undefined,
   }
   return {
-    unproven: [...changed].find((instance) => waits[waitByPhase[instance.phase].changed](instance)),
-    starting: wanted.find(({ instance }) => waits[waitByPhase[instance.phase].any](instance))?.instance,
+    unproven: [...changed].filter((instance) => waits[waitByPhase[instance.phase].changed](instance)),
+    starting: wanted.map(({ instance }) => instance).filter((each) => waits[waitByPhase[each.phase].any](each)),
   }
 }
 
@@ -191,11 +187,10 @@ function countCanaries({ application }: ApplicationContext, { goal, good }: Grou
 }
 
 /** Whether the registry has all units of the goal. A unit that an operator has stopped during the update stays stopped. */
-const isGoalStored = ({ cluster }: Round, { application }: ApplicationContext, goal: GroupSpec | undefined): boolean =>
-  goal === undefined ||
-  [...goal.instances].every(([name, text]) => {
+const isGoalStored = ({ cluster }: Round, { unitsToStart }: ApplicationContext, goal: GroupSpec | undefined): boolean =>
+  [...textsOf(goal)].every(([name, text]) => {
     const unit = cluster.unit(name)
-    const awaitsStart = unit?.targetState !== goal.targetState && application.unitsToStart?.includes(name)
+    const awaitsStart = unit?.targetState !== goal?.targetState && unitsToStart.has(name)
     return unit?.hash === text.hash && !awaitsStart
   })
 
@@ -203,8 +198,6 @@ const isGoalStored = ({ cluster }: Round, { application }: ApplicationContext, g
 export function isLeaving({ cluster }: Round, { unit, machine, hash }: Instance, text: UnitText): boolean {
   if (!unit.requirements.global || machine === undefined || hash === text.hash) return false
   const { status, metadata, apiMetadata } = cluster.machine(machine)
-  // The cached settings have no instance for `%i`.
-  const settings = unit.name.includes('@') ? readFleetSettings(unit.name, text.options) : settingsOf(text)
-  const hasLabels = hasRequiredLabels(settings, { apiMetadata })
+  const hasLabels = hasRequiredLabels(expandedSettingsOf(unit.name, text), { apiMetadata })
   return status !== 'missing' && !(hasLabels && hasMetadata(requirementsOf(unit.name, text).metadata, metadata))
 }

@@ -12,7 +12,7 @@ import { applicationStates } from './application-context.ts'
 import { deferForJobs, jobsAmong } from './handshake.ts'
 import { isStopped } from './instances.ts'
 import type { Round, Write } from './round.ts'
-import { needsStep, requirementsOf } from './unit-text.ts'
+import { isTemplate, needsStep, requirementsOf } from './unit-text.ts'
 
 /**
  * The steps that begin on ready instances leave no more unavailable than the budget allows. This count does not use the
@@ -67,7 +67,7 @@ function isAction({ cluster }: Round, write: Write): write is Extract<Write, { r
   if (unit?.targetState !== 'launched' || write.skipsRun) return false
   // The text of a template starts nothing, and a global unit gets its text from machine to machine.
   const isScheduled = !unit.requirements.global && !requirementsOf(unit.name, write.after).global
-  return isScheduled && !unit.name.includes('@.') && needsStep(unit, write.after)
+  return isScheduled && !isTemplate(unit.name) && needsStep(unit, write.after)
 }
 
 /** The guarantees that concern an application's writes as a whole. */
@@ -79,7 +79,7 @@ export function assertApplicationGuarantees(
 ): void {
   assertStepsComeFirst(round, writes)
   for (const { after } of writes.filter((write) => write.kind === 'application')) {
-    // No state leads back to `rolling`, so an update is rolled back at most once.
+    // Only a halted update that has recovered goes back to `rolling`, so a failure is rolled back at most once.
     const next = after?.state ?? 'gone'
     assert([state, ...applicationStates[state].next].includes(next), `${name} does not go from ${state} to ${next}`)
     assert(writes.length === 1, `the record of ${name} changes only when all other writes are stored`)

@@ -1,39 +1,38 @@
 /** Orders the groups of an update between which data or a job changes hands, so that two units never do the same work. */
 
-import { groupBy, isPathWithin } from '@cluster/prelude'
+import { isPathWithin, SetMultimap } from '@cluster/prelude'
 import { dataOverlaps } from '@cluster/scheduler/internal'
 import { describeUnit, triggeredUnitName } from '@cluster/unit-file/internal'
 import { createPredecessorFinder } from '../renames.ts'
 import { groupOf } from '../steps.ts'
 import type { NamedOptions } from './group-order.ts'
 import type { GroupProgress } from './group-progress.ts'
-import type { StoredUnit, UnitText } from './observation.ts'
+import { ownedNames, type StoredUnit, storedUnits, type UnitText } from './observation.ts'
 import type { Round } from './round.ts'
 
-/** What a group waits for before it gets its goal. */
-export type Handover = {
+/** What a group waits for before it gets its goal, by that group. */
+type Handovers = {
   /** The units that leave, and still hold its data or its port, or have yet to finish a job. They are unloaded first. */
-  readonly predecessors: readonly StoredUnit[]
+  readonly predecessors: SetMultimap<string, StoredUnit>
   /** The groups that stay, and give up data that it takes. They are updated first. */
-  readonly givers: readonly string[]
+  readonly givers: SetMultimap<string, string>
 }
 
-/** The handovers that are not over, by the group that takes. @param leaving the groups that the update removes */
+/** The handovers that are not over. @param leaving the groups that the update removes */
 export function findHandovers(
   round: Round,
   application: string,
   groups: readonly GroupProgress[],
   leaving: readonly string[],
-): ReadonlyMap<string, Handover> {
-  if (groups.length === 0) return new Map()
+): Handovers {
   const { cluster } = round
+  const handovers: Handovers = { predecessors: new SetMultimap(), givers: new SetMultimap() }
   const active = leaving
-    .flatMap((group) => [...cluster.unitsOf(group)].filter((name) => cluster.owner(name) === application))
-    .flatMap((name) => cluster.unit(name) ?? [])
+    .flatMap((group) => storedUnits(cluster, ownedNames(cluster, application, group)))
     .filter(({ name, targetState }) => targetState !== 'inactive' || cluster.isLoaded(name))
   const takers = groups.flatMap((group) => takersOf(round, group))
   const givenUp = takers.flatMap((unit) => dataGivenUp(unit).map((data) => ({ data, group: groupOf(unit.name) })))
-  if (active.length + givenUp.length === 0) return new Map()
+  if (active.length + givenUp.length === 0) return handovers
 
   const findPredecessors = createPredecessorFinder(active)
   // Nothing tells a renamed job from a new one, and the update waits for the jobs that it removes in any case.
@@ -57,12 +56,11 @@ export function findHandovers(
     const overlapping = givenUp.filter(({ data }) => taken.some((key) => dataOverlaps(key, data)))
     return overlapping.map(({ group }) => group).filter((group) => group !== groupOf(unit.name))
   }
-  return new Map(
-    Array.from(
-      groupBy(takers, ({ name }) => groupOf(name)),
-      ([group, units]) => [group, { predecessors: units.flatMap(predecessorsOf), givers: units.flatMap(giversOf) }],
-    ),
-  )
+  for (const unit of takers) {
+    for (const each of predecessorsOf(unit)) handovers.predecessors.add(groupOf(unit.name), each)
+    for (const each of giversOf(unit)) handovers.givers.add(groupOf(unit.name), each)
+  }
+  return handovers
 }
 
 /** A unit with the text that it has yet to run. `running`: the unit as it is launched now. */

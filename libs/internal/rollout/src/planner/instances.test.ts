@@ -121,7 +121,7 @@ it('the failed fetch of another text is no failure', () => {
 })
 
 it.each([
-  [true, { reason: { kind: 'not-prepared', detail: 'no' } }],
+  [true, { unit: 'api.service', machine: 'm1', reason: { kind: 'not-prepared', detail: 'no' } }],
   [undefined, undefined],
 ] as const)('a unit that does not run fails only if its text is refused: %s', (isRefused, failure) => {
   const pending = { hash, problem: { text: 'no' }, isRefused }

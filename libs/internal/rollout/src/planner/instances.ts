@@ -4,7 +4,7 @@ import type { UpdateFailure } from '../application.ts'
 import type { InstanceFailure } from '../facts/failure.ts'
 import type { Blocker, StepWait } from '../facts/wait.ts'
 import type { Step } from '../steps.ts'
-import { endOf, type InstanceTimer, isUp, nextInstanceTimer, restartsOf } from './instance-timer.ts'
+import { type InstanceTimer, idleTimer, isUp, nextInstanceTimer } from './instance-timer.ts'
 import {
   isRegistered,
   type Observation,
@@ -12,6 +12,8 @@ import {
   type Problem,
   type Run,
   type StoredUnit,
+  stepsOf,
+  storedUnits,
   type UnitText,
 } from './observation.ts'
 import {
@@ -25,10 +27,7 @@ import {
 } from './phases.ts'
 import { earliestAfter, type Round } from './round.ts'
 import { stepKinds } from './step-kinds.ts'
-import { mayStartSlowly, settingsOf } from './unit-text.ts'
-
-/** A failure with the run that has failed, and its last log lines. */
-type Failure = { readonly reason: InstanceFailure } & Pick<Problem, 'log' | 'invocation'>
+import { isTemplate, mayStartSlowly, settingsOf } from './unit-text.ts'
 
 /** A scheduled unit, or a global unit on one machine. */
 export type Instance = {
@@ -50,10 +49,10 @@ export type Instance = {
   /** The agent could not fetch or reload what the text needs. An old process goes on. */
   readonly isStuck: boolean
   /** Why `Recover=` applies to it: systemd has given it up or skipped it, or a deadline is over. */
-  readonly failing: (Failure & { readonly sinceMs: number }) | undefined
+  readonly failing: (UpdateFailure & { readonly sinceMs: number }) | undefined
   /** Why it would fail an update: it is `failing`, or one of the reasons that count only in an update. */
-  readonly failure: Failure | undefined
-  readonly timer: InstanceTimer | undefined
+  readonly failure: UpdateFailure | undefined
+  readonly timer: InstanceTimer
   /** When time alone changes one of the above. */
   readonly changesAtMs: number
 }
@@ -109,18 +108,16 @@ export const hasYetToPass = (instance: Instance): boolean => !isStopped(instance
 export function observeInstances(round: Round, group: string, options: ObserveOptions = {}): readonly Instance[] {
   const { cluster } = round
   const steps = new Map<string, Step>()
-  for (const step of cluster.steps(group)?.steps ?? []) {
+  for (const step of stepsOf(cluster, group)) {
     const unit = cluster.unit(step.unit)
     if (unit !== undefined) steps.set(instanceKey(unit, step.machine), step)
   }
-  const names = [...cluster.unitsOf(group)].sort((one, other) => one.length - other.length || (one < other ? -1 : 1))
-  return names.flatMap((name) => {
-    const unit = cluster.unit(name)
-    if (unit === undefined || (name === group && group.includes('@'))) return []
-    return placementsOf(cluster, unit).map((placement) =>
-      observeInstance(round, group, placement, steps.get(placement.key), options),
-    )
-  })
+  // Shorter names first, so that web@2 comes before web@10.
+  const names = [...cluster.unitsOf(group)].sort().sort((one, other) => one.length - other.length)
+  return storedUnits(cluster, names)
+    .filter(({ name }) => !isTemplate(name))
+    .flatMap((unit) => placementsOf(cluster, unit))
+    .map((placement) => observeInstance(round, group, placement, steps.get(placement.key), options))
 }
 
 function placementsOf(cluster: Observation, unit: StoredUnit): readonly Placement[] {
@@ -133,8 +130,7 @@ function placementsOf(cluster: Observation, unit: StoredUnit): readonly Placemen
 
 /** Keeps the instances' timers for the next round. */
 export function keepTimers({ timers }: Round, group: string, instances: readonly Instance[]): void {
-  const kept = new Map<string, InstanceTimer>()
-  for (const { key, timer } of instances) if (timer !== undefined) kept.set(key, timer)
+  const kept = new Map(instances.filter(({ timer }) => timer !== idleTimer).map(({ key, timer }) => [key, timer]))
   if (kept.size === 0) timers.delete(group)
   else timers.set(group, kept)
 }
@@ -157,8 +153,8 @@ function observeInstance(
   const failsOn = failureByPhase[phaseOf(report)]
   const timer =
     failsOn === 'on-refusal'
-      ? undefined
-      : nextInstanceTimer(round.timers.get(group)?.get(key), {
+      ? idleTimer
+      : nextInstanceTimer(round.timers.get(group)?.get(key) ?? idleTimer, {
           attempt: `${hash} ${machine} ${run?.order}`,
           step: step && `${step.kind} ${step[stepKinds[step.kind].identifiedBy]}`,
           update,
@@ -169,17 +165,17 @@ function observeInstance(
           minReadyMs: settings.minReadyMs,
           nowMs,
         })
-  const problem = run && (pending?.problem ?? timer?.problem)
+  const problem = pending?.problem ?? timer.problem
   const graceMs = isUpdating && run !== undefined ? cluster.lossDelayMs() : 0
-  const found = timer && failingOf(timer, settings, problem, { nowMs, graceMs, isPlaced: run !== undefined })
-  const isReady = timer?.readySinceMs !== undefined
-  const isThrough = isReady && timer.notPassedSinceMs === undefined
-  const phase = phaseOf(report, { isReady, hasPassed: isThrough, failure: found?.reason.kind })
+  const found = failingOf(placement, timer, { settings, problem, nowMs, graceMs })
+  const isReady = timer.readySinceMs <= nowMs
+  const phase = phaseOf(report, { isReady, hasPassed: timer.hasPassed, failure: found?.reason.kind })
 
   const isExcused = found?.reason.kind === 'ready-timeout' && failureByPhase[phase] !== 'on-timeout'
   const failing = isExcused ? undefined : found
   const mayFail = failsOn !== 'on-refusal' || pending?.isRefused
   const hasQuit = isCurrent && isServerThatQuit(unit, run, settings)
+  const faults = { failing, problem, unprepared: pending?.problem, hasQuit }
   return {
     key,
     unit,
@@ -194,12 +190,12 @@ function observeInstance(
     isCurrent,
     isStuck: pending?.problem !== undefined,
     failing,
-    failure: mayFail ? failureInUpdate(timer, { failing, problem, unprepared: pending?.problem, hasQuit }) : undefined,
+    failure: mayFail ? failureInUpdate(placement, timer, faults) : undefined,
     timer,
     changesAtMs: earliestAfter(nowMs, [
-      endOf(isThrough ? undefined : timer?.readySinceMs, settings.minReadyMs),
-      endOf(timer?.notPassedSinceMs, settings.readyTimeoutMs + graceMs),
-      endOf(timer?.fetchingSinceMs, fetchTimeoutMs),
+      timer.hasPassed ? nowMs : timer.readySinceMs + settings.minReadyMs,
+      timer.notPassedSinceMs + settings.readyTimeoutMs + graceMs,
+      timer.fetchingSinceMs + fetchTimeoutMs,
     ]),
   }
 }
@@ -225,12 +221,11 @@ function readReport(
   }
 }
 
-function availabilityOf(phase: Phase, run: Run | undefined, timer: InstanceTimer | undefined): Availability {
+function availabilityOf(phase: Phase, run: Run | undefined, timer: InstanceTimer): Availability {
   const availability = budgetByPhase[phase]
   if (availability !== 'by-health') return availability
   // A process in a restart loop is up between two crashes, but no step can rely on it.
-  const { now, atPass } = restartsOf(timer)
-  return isUp(run) && now - atPass < exitsMax ? 'ready' : 'unready'
+  return isUp(run) && timer.restarts.sincePass < exitsMax ? 'ready' : 'unready'
 }
 
 const isServerThatQuit = (unit: StoredUnit, run: Run, { healthCheck }: FleetSettings): boolean =>
@@ -246,27 +241,32 @@ export function restartedWith(cluster: Observation, unit: string, machine: strin
       if (other?.requirements.global === true || other?.machine === machine) found.add(dependent)
     }
   }
-  return [...found].slice(1).flatMap((name) => cluster.unit(name) ?? [])
+  return storedUnits(cluster, [...found].slice(1))
+}
+
+type Deadlines = Pick<Instance, 'settings'> & {
+  readonly problem: Problem | undefined
+  readonly nowMs: number
+  /** How long after `ReadyTimeoutSec=` the instance's machine may yet turn out to be lost. */
+  readonly graceMs: number
 }
 
 function failingOf(
-  timer: InstanceTimer,
-  settings: FleetSettings,
-  problem: Problem | undefined,
-  { nowMs, graceMs, isPlaced }: { readonly nowMs: number; readonly graceMs: number; readonly isPlaced: boolean },
+  placement: Placement,
+  { failedSinceMs, notPassedSinceMs, readySinceMs, fetchingSinceMs, invokedAtMs }: InstanceTimer,
+  { settings, problem, nowMs, graceMs }: Deadlines,
 ): Instance['failing'] {
-  const { failedSinceMs, notPassedSinceMs, readySinceMs, fetchingSinceMs, invokedAtMs } = timer
-  if (failedSinceMs !== undefined) return { ...withProblem({ kind: 'failed' }, problem), sinceMs: failedSinceMs }
-  const fetchDeadlineMs = endOf(fetchingSinceMs, fetchTimeoutMs)
-  if (nowMs >= fetchDeadlineMs) return { reason: { kind: 'fetch-timeout' }, sinceMs: fetchDeadlineMs }
-  const deadlineMs = endOf(notPassedSinceMs, settings.readyTimeoutMs)
+  if (nowMs >= failedSinceMs) return { ...failureOf(placement, { kind: 'failed' }, problem), sinceMs: failedSinceMs }
+  const fetchDeadlineMs = fetchingSinceMs + fetchTimeoutMs
+  if (nowMs >= fetchDeadlineMs) return { ...failureOf(placement, { kind: 'fetch-timeout' }), sinceMs: fetchDeadlineMs }
+  const deadlineMs = notPassedSinceMs + settings.readyTimeoutMs
   // A run that became ready in time may complete its `MinReadySec=`.
-  if (readySinceMs !== undefined && readySinceMs <= deadlineMs) return undefined
+  if (readySinceMs <= deadlineMs) return undefined
   // A run that becomes ready too late shows that its machine was alive at the deadline.
-  const hasOutlivedDeadline = readySinceMs !== undefined && invokedAtMs <= deadlineMs
+  const hasOutlivedDeadline = readySinceMs <= nowMs && invokedAtMs <= deadlineMs
   if (nowMs < deadlineMs + graceMs && !hasOutlivedDeadline) return undefined
-  const kind = isPlaced ? 'ready-timeout' : 'unplaced'
-  return { ...withProblem({ kind, timeoutMs: settings.readyTimeoutMs }, problem), sinceMs: deadlineMs }
+  const kind = placement.machine === undefined ? 'unplaced' : 'ready-timeout'
+  return { ...failureOf(placement, { kind, timeoutMs: settings.readyTimeoutMs }, problem), sinceMs: deadlineMs }
 }
 
 type Faults = Pick<Instance, 'failing'> & {
@@ -278,22 +278,23 @@ type Faults = Pick<Instance, 'failing'> & {
 
 /** An update is stricter than `Recover=`. The first fault here is the one that the operator is told. */
 function failureInUpdate(
-  timer: InstanceTimer | undefined,
+  placement: Placement,
+  { restarts }: InstanceTimer,
   { failing, problem, unprepared, hasQuit }: Faults,
-): Failure | undefined {
-  if (unprepared !== undefined) return withProblem({ kind: 'not-prepared' }, unprepared)
-  if (failing !== undefined) return failing
-  const { now, atUpdate } = restartsOf(timer)
-  if (now - atUpdate >= exitsMax) return withProblem({ kind: 'exits', count: exitsMax }, problem)
-  return hasQuit ? { reason: { kind: 'quit' } } : undefined
+): UpdateFailure | undefined {
+  if (unprepared !== undefined) return failureOf(placement, { kind: 'not-prepared' }, unprepared)
+  if (failing !== undefined) {
+    const { sinceMs: _, ...failure } = failing
+    return failure
+  }
+  if (restarts.sinceUpdate >= exitsMax) return failureOf(placement, { kind: 'exits', count: exitsMax }, problem)
+  return hasQuit ? failureOf(placement, { kind: 'quit' }) : undefined
 }
 
-/** An instance's failure in its stored form. */
-export const storedFailure = ({ unit, machine }: Instance, failure: Failure | undefined): UpdateFailure | undefined =>
-  failure && { unit: unit.name, machine, reason: failure.reason, log: failure.log, invocation: failure.invocation }
-
-/** A failure with what the agent has reported about it. */
-export const withProblem = (reason: InstanceFailure, problem: Problem | undefined): Failure => ({
+/** The failure of an instance in its stored form, with what the agent has reported about it. */
+export const failureOf = ({ unit, machine }: Placement, reason: InstanceFailure, problem?: Problem): UpdateFailure => ({
+  unit: unit.name,
+  machine,
   reason: { ...reason, ...(problem && { detail: problem.text, line: problem.line }) },
   log: problem?.log,
   invocation: problem?.invocation,

@@ -4,7 +4,7 @@ import type { UnitOption } from '@cluster/unit-file/internal'
 import type { Application } from '../application.ts'
 import type { Transfer } from '../data/backup-record.ts'
 import type { StepCause } from '../facts/cause.ts'
-import type { GroupSteps, QuiesceRequest, StepRequest } from '../steps.ts'
+import type { GroupSteps, QuiesceRequest, Step, StepRequest } from '../steps.ts'
 
 /** A unit file in its stored form. */
 export type UnitText = { readonly hash: string; readonly text: string; readonly options: readonly UnitOption[] }
@@ -155,4 +155,21 @@ export type Observation = {
   readonly companionsOf: (unit: string) => readonly string[]
   /** The units that systemd restarts with this one if they share its machine: they name it in `Requires=` or the like. */
   readonly dependentsOf: (unit: string) => Iterable<string>
+}
+
+/** The stored units among these names. */
+export const storedUnits = (cluster: Observation, names: Iterable<string>): readonly StoredUnit[] =>
+  [...names].flatMap((name) => cluster.unit(name) ?? [])
+
+/** The names in a group that an application owns. */
+export const ownedNames = (cluster: Observation, application: string, group: string): readonly string[] =>
+  [...cluster.unitsOf(group)].filter((name) => cluster.owner(name) === application)
+
+/** The steps that are stored for a group. */
+export const stepsOf = (cluster: Observation, group: string): readonly Step[] => cluster.steps(group)?.steps ?? []
+
+/** The record of the application that owns a unit. The claim of an application that is gone means nothing. */
+export function applicationOf(cluster: Observation, unit: string): Application | undefined {
+  const owner = cluster.owner(unit)
+  return owner === undefined ? undefined : cluster.application(owner)
 }

@@ -29,12 +29,12 @@ export function findOverlaps(
   const room = Math.min(passedSpares, unavailableLimit(next.settings.maxUnavailable, size))
   const passing = [...inStep].flatMap((key) => {
     const each = instances.get(key)
-    if (each?.step?.kind !== 'update' || each.hash !== step.hash) return []
+    if (each?.phase !== 'proving') return []
+    const isInSameUpdate = each.step?.hash === step.hash
     const isUndisturbed = soleSteps.get(key) === each.step && !each.isRebooting
-    const { readySinceMs, restartedAtMs } = { ...each.timer }
-    const isSteady = each.availability === 'ready' && restartedAtMs === undefined
-    if (!isUndisturbed || !isSteady || readySinceMs === undefined) return []
-    return [{ key, fromMs: readySinceMs + each.settings.minReadyMs - drainMs }]
+    const hasCrashed = Number.isFinite(each.timer.restartedAtMs)
+    if (!isInSameUpdate || !isUndisturbed || hasCrashed) return []
+    return [{ key, fromMs: each.timer.readySinceMs + each.settings.minReadyMs - drainMs }]
   })
   const isProven = () => [...instances.values()].some((each) => each.hash === step.hash && hasPassed(each))
   return passing.length > 0 && isProven() ? passing.sort((one, other) => one.fromMs - other.fromMs).slice(0, room) : []

@@ -7,13 +7,17 @@ import { groupInstances, tiedGroups } from '../revision-instances.ts'
 import { groupOf } from '../steps.ts'
 import { type GroupOrder, orderGroups } from './group-order.ts'
 import type { UnitText } from './observation.ts'
-import { parseUnitText } from './unit-text.ts'
+import { isJob, parseUnitText, settingsOf } from './unit-text.ts'
 
 /** One group of a revision, at the application's present count. */
 export type GroupSpec = Pick<RevisionGroup, 'name' | 'targetState' | 'replicas'> & {
   /** The text of the single unit or of the template. */
   readonly text: UnitText
   readonly instances: ReadonlyMap<string, UnitText>
+  /** Its units run to completion. */
+  readonly isJob: boolean
+  /** `Priority=`. */
+  readonly priority: number | undefined
   /** Another group cannot start until this one is loaded beside it: it names it in `MachineOf=`, or triggers it. */
   readonly isAnchor: boolean
   /** The other templates that are tied to this one instance by instance. */
@@ -31,17 +35,15 @@ export function parseRevision(revision: Revision, scale: Application['scale']): 
   const texts = new Map<string, UnitText>()
   const textOf = (source: string): UnitText => getOrCreate(texts, source, () => parseUnitText(source))
   const files = revision.groups.flatMap((group) =>
-    groupInstances({ ...group, replicas: group.replicas === undefined ? undefined : 1 }, {}).map(({ name, text }) => ({
+    groupInstances(group, { [group.name]: 1 }).map(({ name, text }) => ({
       name,
       ...textOf(text),
     })),
   )
   const anchors = new Set(
     files
-      .flatMap(({ name, options }) => [
-        ...readRequirements(name, options).machineOf,
-        triggeredUnitName(name, options) ?? '',
-      ])
+      .flatMap(({ name, options }) => [...readRequirements(name, options).machineOf, triggeredUnitName(name, options)])
+      .filter((name) => name !== undefined)
       .map(groupOf),
   )
   const groups = revision.groups.map(
@@ -51,6 +53,8 @@ export function parseRevision(revision: Revision, scale: Application['scale']): 
       replicas: group.replicas,
       text: textOf(group.text),
       instances: new Map(groupInstances(group, scale).map(({ name, text }) => [name, textOf(text)])),
+      isJob: isJob(textOf(group.text)),
+      priority: settingsOf(textOf(group.text)).priority,
       isAnchor: anchors.has(group.name),
       tied: tiedGroups(revision, group.name).filter((other) => other !== group.name),
     }),

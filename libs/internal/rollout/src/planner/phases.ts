@@ -1,6 +1,6 @@
 /**
  * The phase of an instance, and what follows from it. `phaseRules` chooses the phase, and the tables below it say what a
- * phase means for a budget, for the wait of an update, for its failure, and for the operator.
+ * phase means for a budget, for the wait of an update, for its failure, for a step, and for the operator.
  */
 import { mayBeSkipped } from '@cluster/unit-file/internal'
 import type { InstanceFailure } from '../facts/failure.ts'
@@ -188,7 +188,7 @@ export const waitByPhase: Readonly<Record<Phase, Readonly<Record<'changed' | 'an
 /**
  * The failure: what makes an instance fail the update that has changed it.
  * - `on-refusal`: only a report that the unit manager refuses the text for good, so an instance without a state never
- *   fails. The instance has no timer, and all its times begin again when it leaves the phase.
+ *   fails. The instance has the idle timer, so all its times begin again when it leaves the phase.
  * - `on-fault`: also a fault: systemd gives the unit up, a fetch fails or takes an hour, or the process keeps exiting.
  * - `on-timeout`: also the end of `ReadyTimeoutSec=`.
  */
@@ -211,6 +211,37 @@ export const failureByPhase: Readonly<Record<Phase, 'on-refusal' | 'on-fault' | 
   delayed: 'on-fault',
   proving: 'on-timeout',
   starting: 'on-timeout',
+}
+
+/**
+ * When the step of an instance ends.
+ * - `on-fault`: when the instance is failing, or its agent cannot prepare the text.
+ * - `once-current`: also when the stopped run is the result of the step, or the unit is no longer launched.
+ * - `if-restart`: a restart on a lost machine is pointless, and its order would be written again for ever.
+ * - `unless-requested`: an update waits for the instance without a step, so that it can be moved. A request has only its step.
+ */
+export type StepEnd = 'always' | 'on-fault' | 'once-current' | 'if-restart' | 'unless-requested'
+
+/** The end of a step that has taken effect. */
+export const stepEndByPhase: Readonly<Record<Phase, StepEnd>> = {
+  triggered: 'always',
+  stopped: 'once-current',
+  suspended: 'once-current',
+  lost: 'if-restart',
+  unknown: 'on-fault',
+  unplaceable: 'always',
+  unplaced: 'on-fault',
+  passed: 'always',
+  working: 'on-fault',
+  pausing: 'on-fault',
+  stopping: 'on-fault',
+  paused: 'on-fault',
+  held: 'on-fault',
+  overdue: 'unless-requested',
+  failed: 'always',
+  delayed: 'on-fault',
+  proving: 'on-fault',
+  starting: 'on-fault',
 }
 
 /**

@@ -13,12 +13,12 @@ import { addCrashes } from './crashes.ts'
 import { type GroupProgress, instanceNamesOf, observeGroup } from './group-progress.ts'
 import { assertApplicationGuarantees } from './guarantees.ts'
 import { deferForJobs, type Handshake } from './handshake.ts'
+import { storedUnits } from './observation.ts'
 import { planGroup } from './plan-group.ts'
 import { planProbation, planResumption } from './probation.ts'
 import { planRemoval } from './removal.ts'
 import { type Decision, merge, only, type Round, type Write } from './round.ts'
-import { heldCompanions } from './spares.ts'
-import { settingsOf } from './unit-text.ts'
+import { claimUnit, heldCompanions } from './spares.ts'
 import { companionSpec, prepareGroup, updateGroup } from './update-group.ts'
 import { orderUpdate, type UpdateOrder } from './update-order.ts'
 
@@ -44,24 +44,28 @@ function planStages(round: Round, name: string, application: Application, revisi
   if (application.state === 'destroying') return destroy(round, name, application, owned)
   const context = readContext(name, application, revisionOf)
   if (context === undefined) return planWithoutRevision(round, owned)
+  let decision = only([])
+  for (const stage of stagesOf(round, context, owned)) {
+    decision = merge(round, [decision, stage])
+    if (decision.writes.length > 0) break
+  }
+  return decision
+}
+
+/** The stages in their order. A stage runs only if those before it have nothing to write. */
+function* stagesOf(round: Round, context: ApplicationContext, owned: readonly string[]): Iterable<Decision> {
   const { groups, foreign, leaving } = observe(round, context, owned)
-
-  const claims = claim(round, context, groups, foreign)
-  if (claims.length > 0) return only(claims)
-
-  const verdict = judge(round, context, groups)
-  if (verdict.writes.length > 0) return only(verdict.writes)
+  yield only(claim(round, context, groups, foreign))
+  yield judge(round, context, groups)
 
   const order = orderUpdate(round, context, groups, leaving)
+  yield only(unloadPredecessor(round, context, order))
   const preparation = prepare(round, context, order)
-  if (preparation.writes.length > 0) return only(preparation.writes)
+  yield only(preparation.writes)
 
   const steps = step(round, context, order, preparation.handshakes)
-  const decision = merge(round, [steps, verdict])
-  if (decision.writes.length > 0) return decision
-
-  const ending = finish(round, context, order, steps.started)
-  return ending.length > 0 ? only(ending) : decision
+  yield steps
+  yield only(finish(round, context, order, steps.started))
 }
 
 const changeRecord = (
@@ -86,17 +90,15 @@ function destroy(round: Round, name: string, application: Application, owned: re
  * alone. `leaving`: the groups that the application owns, and is not to have.
  */
 function observe(round: Round, context: ApplicationContext, owned: readonly string[]) {
-  // The home unit is created first, so that the engine knows its home when it places the unit that it follows.
-  const rankOf = (group: GroupSpecs): number => (group.name === homeUnitOf(context.name) ? 0 : 1)
-  // The engine may place a unit as soon as it is created, so the higher priorities come first.
-  const priorityOf = ({ goal }: GroupSpecs): number => (goal && settingsOf(goal.text).priority) ?? 0
-  const specs = groupSpecs(round, context).toSorted(
-    (one, other) => rankOf(one) - rankOf(other) || priorityOf(other) - priorityOf(one),
-  )
+  // The engine may place a unit as soon as it is created, so the higher priorities come first. The home unit comes before
+  // all, so that the engine knows its home when it places the unit that it follows.
+  const priorityOf = ({ name, goal }: GroupSpecs): number =>
+    name === homeUnitOf(context.name) ? Number.POSITIVE_INFINITY : (goal?.priority ?? 0)
+  const specs = groupSpecs(round, context).toSorted((one, other) => priorityOf(other) - priorityOf(one))
   const foreign = specs.flatMap((group) => foreignUnit(round, context.name, group))
-  const isOwn = ({ name }: GroupSpecs): boolean => foreign.every(({ unit }) => groupOf(unit) !== name)
+  const taken = new Set(foreign.map(({ unit }) => groupOf(unit)))
   return {
-    groups: specs.filter(isOwn).map((group) => observeGroup(round, context, group)),
+    groups: specs.filter(({ name }) => !taken.has(name)).map((group) => observeGroup(round, context, group)),
     foreign,
     leaving: owned.filter((group) => !specs.some(({ name }) => name === group)),
   }
@@ -127,14 +129,16 @@ function judge(round: Round, context: ApplicationContext, groups: readonly Group
   return { writes: after === undefined ? [] : changeRecord(context, after), wakeAtMs }
 }
 
+/** Stage 4 begins with the units whose successors wait for them, one in each round. */
+const unloadPredecessor = (round: Round, { application }: ApplicationContext, { unloads }: UpdateOrder) =>
+  deferForJobs(round, unloads, application.isForced).writes.slice(0, 1)
+
 /**
  * Stage 4: makes the writes that need no step. They change which instances count, so budgets are spent only after them.
  * `handshakes`: by group, what such a write waits for.
  */
-function prepare(round: Round, context: ApplicationContext, { groups, unloads }: UpdateOrder) {
+function prepare(round: Round, context: ApplicationContext, { groups }: UpdateOrder) {
   const handshakes = new Map<string, Handshake>()
-  const [unload] = deferForJobs(round, unloads, context.application.isForced).writes
-  if (unload !== undefined) return { writes: [unload], handshakes }
   const writes = groups.flatMap((group) => {
     const { writes, ...handshake } = prepareGroup(round, context, group)
     handshakes.set(group.name, handshake)
@@ -200,18 +204,16 @@ const namesOf = (group: GroupSpecs): ReadonlySet<string> => new Set([group.name,
 
 /** The first application that claims a name keeps it for as long as it exists. The other leaves the whole group alone. */
 function foreignUnit({ cluster }: Round, application: string, group: GroupSpecs): readonly UpdateFailure[] {
-  for (const unit of namesOf(group)) {
-    const owner = cluster.owner(unit)
-    if (owner === undefined || owner === application || cluster.application(owner) === undefined) continue
-    return [{ unit, reason: { kind: 'foreign-unit', application: owner } }]
-  }
-  return []
+  return [...namesOf(group)].flatMap((unit) => {
+    const owner = cluster.owner(unit) ?? application
+    const isForeign = owner !== application && cluster.application(owner) !== undefined
+    return isForeign ? [{ unit, reason: { kind: 'foreign-unit', application: owner } } as const] : []
+  })
 }
 
 /** Claims the name of the group, and takes over the instances that exist. A failed update takes nothing more. */
-function claimUnits({ cluster }: Round, application: string, group: GroupProgress): readonly Write[] {
-  const names = group.goal === undefined && group.good === undefined ? [] : [...namesOf(group)]
-  return names
-    .filter((unit) => cluster.owner(unit) !== application && (unit === group.name || cluster.unit(unit) !== undefined))
-    .map((unit) => ({ kind: 'owner', unit, before: cluster.owner(unit), after: application }))
+function claimUnits(round: Round, application: string, group: GroupProgress): readonly Write[] {
+  if (group.goal === undefined && group.good === undefined) return []
+  const names = new Set([group.name, ...storedUnits(round.cluster, group.instanceNames).map(({ name }) => name)])
+  return [...names].flatMap((unit) => claimUnit(round, application, unit))
 }

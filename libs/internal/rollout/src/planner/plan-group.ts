@@ -9,17 +9,9 @@ import { type GroupSteps, groupOf, type QuiesceRequest, type Step } from '../ste
 import { type AdmissionInput, admitSteps, type Candidate } from './admission.ts'
 import { assertAcknowledged, assertBudgetKept, assertStepsComeFirst } from './guarantees.ts'
 import { deferForJobs, distinctRequests, type Handshake, jobsNeeding, keyOfJob } from './handshake.ts'
-import {
-  hasPassed,
-  type Instance,
-  isDown,
-  isStopped,
-  keepTimers,
-  observeInstances,
-  waitForInstance,
-} from './instances.ts'
+import { type Instance, isDown, keepTimers, observeInstances, waitForInstance } from './instances.ts'
 import type { UnitText } from './observation.ts'
-import { blockerByPhase } from './phases.ts'
+import { blockerByPhase, type StepEnd, stepEndByPhase } from './phases.ts'
 import { planRecovery } from './recovery.ts'
 import { leaveCandidates, pauseCandidates, planMoveRequests, transferCandidates } from './requested-steps.ts'
 import { isStepHalted, planRollingRequests, requestedText } from './rolling-requests.ts'
@@ -40,8 +32,8 @@ export type GroupDemands = {
   /** The text that an instance is being updated to. */
   readonly goalOf: (instance: Instance) => UnitText | undefined
   readonly candidates: readonly Candidate[]
-  /** Whether a failure of the instance fails the update, instead of being recovered. */
-  readonly isJudged: (instance: Instance) => boolean
+  /** The instances whose failure fails the update, instead of being recovered. */
+  readonly judged: ReadonlySet<Instance>
   readonly planSpares: (need: SpareNeed) => SparesPlan
   /** Set while only instances that are down may take a step. */
   readonly holdWait?: StepWait | undefined
@@ -64,7 +56,7 @@ export function planGroup(round: Round, group: string, handshake?: Handshake): D
     retained: [],
     goalOf: () => undefined,
     candidates: [],
-    isJudged: () => false,
+    judged: new Set(),
     planSpares: () => ({ spares: [], writes: [] }),
     handshake,
   })
@@ -72,8 +64,12 @@ export function planGroup(round: Round, group: string, handshake?: Handshake): D
   const needsTimers = instances.some(
     ({ unit, step, settings }) => (step ?? round.cluster.request(unit.name)) !== undefined || settings.recover !== 'no',
   )
-  keepTimers(round, group, needsTimers ? instances : [])
-  return needsTimers ? { writes, wakeAtMs } : only(writes)
+  if (!needsTimers) {
+    round.timers.delete(group)
+    return only(writes)
+  }
+  keepTimers(round, group, instances)
+  return { writes, wakeAtMs }
 }
 
 /** The instances that are in a step, each with its step. */
@@ -119,7 +115,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   // 4. Recover the failing instances that nothing else is about to replace.
   const busy = new Set(asked.map(({ instance }) => instance).filter(isDown))
   const idle = [...instances, ...spares].filter((instance) => instance.step === undefined && !busy.has(instance))
-  const eligible = idle.filter((instance) => !demands.isJudged(instance))
+  const eligible = idle.filter((instance) => !demands.judged.has(instance))
   const recovery = planRecovery(round, all, eligible, before?.recoveries)
 
   // 5. Admit what the budgets allow and the agents acknowledge. A spare stands in for an instance, so it is not
@@ -164,7 +160,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   })
   const writes: readonly Write[] = [
     ...rolling.writes,
-    ...(isSame(before, after) ? [] : [{ kind: 'steps', group, before, after } as const]),
+    ...(keyOfSteps(before) === keyOfSteps(after) ? [] : [{ kind: 'steps', group, before, after } as const]),
     ...[...going].flatMap(([instance, step]) => stepKinds[step.kind].action(inProgress(instance, step))),
     ...requests.writes,
     ...surplusPlan.writes,
@@ -173,19 +169,29 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   return { writes, spares, wakeAtMs: earliestAfter(round.nowMs, times) }
 }
 
-/** A step ends when its instance has passed or is failing, and when its action is no longer wanted or possible. */
+const stepEnds: Readonly<Record<StepEnd, (inProgress: InstanceInStep) => boolean>> = {
+  always: () => true,
+  'on-fault': hasFault,
+  'once-current': (inProgress) => {
+    const { unit, isCurrent } = inProgress.instance
+    return unit.targetState !== 'launched' || isCurrent || hasFault(inProgress)
+  },
+  'if-restart': ({ step }) => step.kind === 'restart',
+  'unless-requested': ({ step }) => step.cause.kind !== 'restart' && step.cause.kind !== 'replace',
+}
+
+function hasFault({ instance }: InstanceInStep): boolean {
+  return instance.failing !== undefined || instance.isStuck
+}
+
+/** The phase of its instance ends a step. Before that, a step ends only if its action is no longer wanted or possible. */
 function isOver(inProgress: InstanceInStep): boolean {
   const { round, instance, step } = inProgress
   const kind = stepKinds[step.kind]
   if (isStepHalted(round, instance)) return true
-  if (kind.isPending(inProgress)) return kind.isAbandoned(inProgress)
-  const isMeantToRun = instance.unit.targetState === 'launched' && !(isStopped(instance) && instance.isCurrent)
-  if (!isMeantToRun) return true
-  // A restart on a lost machine is pointless, and its order would be written again for ever.
-  if (instance.phase === 'lost') return step.kind === 'restart'
-  // An update waits for an overdue instance without a step, so that it can be moved. A request has only its step.
-  if (instance.phase === 'overdue') return step.cause.kind !== 'restart' && step.cause.kind !== 'replace'
-  return hasPassed(instance) || instance.failing !== undefined || instance.isStuck
+  return kind.isPending(inProgress)
+    ? kind.isAbandoned(inProgress)
+    : stepEnds[stepEndByPhase[instance.phase]](inProgress)
 }
 
 /**
@@ -250,8 +256,8 @@ function chooseWait(
   const jobWait = waits.find((wait) => wait?.kind === 'job')
   // A step under way is explanation enough, and a reason that changed with each step would double the writes.
   if (jobWait !== undefined || inStep.some(isProgressing)) return jobWait
-  const overdue = inStep.find(({ phase }) => phase === 'overdue')
-  return waits.find((wait) => wait !== undefined) ?? (overdue && waitForInstance(round, overdue))
+  const overdue = inStep.filter(({ phase }) => phase === 'overdue').map((each) => waitForInstance(round, each))
+  return [...waits, ...overdue].find((wait) => wait !== undefined)
 }
 
 /** A start that the agent holds back has no deadline, also while the old process still serves. */
@@ -281,30 +287,20 @@ function storedSpares(
 /** The stored form has no empty lists but `steps`, and is absent if it would say nothing. */
 function storedSteps(value: GroupSteps): GroupSteps | undefined {
   const { steps, waitsFor, quiesce, spares, standIns, spareCreatedAtMs, recoveries } = value
-  const more = {
+  const parts = {
+    steps: nonEmpty(steps),
     waitsFor,
     quiesce: nonEmpty(quiesce),
     spares: nonEmpty(spares),
     standIns: nonEmpty(standIns),
     recoveries: nonEmpty(recoveries),
   }
-  return steps.length === 0 && Object.values(more).every((value) => value === undefined)
-    ? undefined
-    : { steps, ...more, spareCreatedAtMs: more.spares && spareCreatedAtMs }
+  const isEmpty = Object.values(parts).every((part) => part === undefined)
+  return isEmpty ? undefined : { ...parts, steps, spareCreatedAtMs: parts.spares && spareCreatedAtMs }
 }
 
 const nonEmpty = <Item>(items: readonly Item[] | undefined) => (items?.length === 0 ? undefined : items)
 
-/** A step that goes on is the stored object itself. */
-function isSame(one: GroupSteps | undefined, other: GroupSteps | undefined): boolean {
-  if (one === undefined || other === undefined) return one === other
-  const steps = new Set(one.steps)
-  return (
-    steps.size === other.steps.length &&
-    other.steps.every((step) => steps.has(step)) &&
-    summaryOf(one) === summaryOf(other)
-  )
-}
-
-const summaryOf = ({ waitsFor, quiesce, spares, standIns, recoveries }: GroupSteps): string =>
-  factKey({ waitsFor, quiesce, spares, standIns, recoveries })
+/** Equal for two values between which no write is needed. The time of a spare's creation changes only with `spares`. */
+const keyOfSteps = (value: GroupSteps | undefined): string =>
+  factKey({ ...value, steps: value?.steps.map(factKey).sort(), spareCreatedAtMs: undefined })

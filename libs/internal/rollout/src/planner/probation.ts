@@ -3,12 +3,11 @@
  * revision on probation *watched*. No unit is rolled back for a failure on probation: `apply` has reported success, and
  * the cause may lie outside the revision.
  */
-import { type Application, type UpdateFailure, withLastRecord } from '../application.ts'
-import type { ApplicationContext } from './application-context.ts'
+import { type Application, withLastRecord } from '../application.ts'
+import { type ApplicationContext, type Contents, droppedGroups } from './application-context.ts'
 import { addCrashes, crashesOf, provenMs } from './crashes.ts'
 import type { GroupProgress } from './group-progress.ts'
-import { endOf } from './instance-timer.ts'
-import { hasPassed, type Instance, isStopped, storedFailure } from './instances.ts'
+import { hasPassed, type Instance, isStopped } from './instances.ts'
 import type { GroupSpec, ParsedRevision } from './parsed-revision.ts'
 import { earliestAfter, type Round } from './round.ts'
 import { allowsAutoRollback, hasData, isJob, needsStep, settingsOf } from './unit-text.ts'
@@ -22,22 +21,20 @@ type Verdict = Pick<Application, 'revisions' | 'good' | 'probation' | 'crashes'>
 export function beginProbation(
   round: Round,
   { revisions, good, crashes }: Application,
-  contents: { readonly last: ParsedRevision; readonly good: ParsedRevision | undefined },
+  contents: Contents,
   groups: readonly GroupProgress[],
 ): Verdict {
   const newest = revisions.at(-1)
   const changed = groups.filter(hasNewProcess)
   const untried = changed.filter((group) => isUntried(round, group))
-  const watched = changed.filter((group) => untried.includes(group) || (group.goal && !isJob(group.goal.text)))
+  const watched = changed.filter((group) => untried.includes(group) || !group.goal?.isJob)
   if (watched.length === 0) return { revisions, good: newest?.number }
   // The operator has rejected the revision that a rollback leaves.
-  const previous = newest?.cause.kind === 'rollback' ? undefined : contents.good
-  const fallback = previous && good
-  const needsManualRollback =
-    previous && (removesData(previous, contents.last) || retiresSecret(previous, contents.last))
+  const fallback = newest?.cause.kind === 'rollback' ? undefined : good
+  const needsManualRollback = removesData(contents) || retiresSecret(contents)
   return {
     revisions: revisions.map((record) =>
-      record.number === good && needsManualRollback ? { ...record, needsManualRollback } : record,
+      record.number === fallback && needsManualRollback ? { ...record, needsManualRollback } : record,
     ),
     // A commit ends the probation, and the revision is then good unless it has failed or has never run.
     good: untried.length > 0 ? fallback : newest?.number,
@@ -100,7 +97,7 @@ export function planProbation(round: Round, application: Application, all: reado
     crashesMax,
   )
   const broken = servers.find((each) => each.failure !== undefined && !isRecovered(each))
-  const failure: UpdateFailure | undefined = counted?.failure ?? (broken && storedFailure(broken, broken.failure))
+  const failure = counted?.failure ?? broken?.failure
   if (failure === undefined) return { after: counted?.application, wakeAtMs }
   return { after: { ...withLastRecord(application, { failure }), good: probation.fallback }, wakeAtMs }
 }
@@ -111,7 +108,7 @@ const isRecovered = ({ run, failing, settings }: Instance): boolean =>
 
 function provenAtMsOf(instance: Instance): number {
   if (!hasPassed(instance)) return Number.POSITIVE_INFINITY
-  return instance.run?.status === 'succeeded' ? 0 : endOf(instance.timer?.invokedAtMs, provenMs)
+  return instance.run?.status === 'succeeded' ? 0 : instance.timer.invokedAtMs + provenMs
 }
 
 const runningGoal = ({ instances, goalOf }: GroupProgress): readonly Instance[] =>
@@ -128,16 +125,14 @@ const isUntried = ({ cluster }: Round, group: GroupProgress): boolean =>
     group.instances.some(({ run }) => run?.status === 'stopped'))
 
 /** An automatic rollback would start the removed unit again, on data that a successor may have changed. */
-const removesData = (good: ParsedRevision, last: ParsedRevision): boolean =>
-  [...good.groups.values()].some(
-    (group) => !last.groups.has(group.name) && (hasData(group) || !allowsAutoRollback(group)),
-  )
+const removesData = (contents: Contents): boolean =>
+  droppedGroups(contents).some((group) => hasData(group) || !allowsAutoRollback(group))
 
 /**
  * A value may be deleted as soon as the good revision no longer names it, and an automatic rollback would need it.
  * `rollback` does not, because it binds the earlier texts to the present values.
  */
-function retiresSecret(good: ParsedRevision, last: ParsedRevision): boolean {
+function retiresSecret({ last, good = last }: Contents): boolean {
   const versionsOf = (revision: ParsedRevision) =>
     [...revision.groups.values()]
       .flatMap(({ text, instances }) => [...new Set([text, ...instances.values()])])

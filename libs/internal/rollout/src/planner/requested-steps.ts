@@ -6,7 +6,7 @@ import type { StepCause } from '../facts/cause.ts'
 import { groupOf, rebalanceCause, type Step, type StepRequest } from '../steps.ts'
 import type { Candidate } from './admission.ts'
 import type { Instance } from './instances.ts'
-import { isRegistered, type StoredUnit } from './observation.ts'
+import { applicationOf, isRegistered, type StoredUnit, stepsOf } from './observation.ts'
 import type { Round, Write } from './round.ts'
 import { cannotMove } from './step-kinds.ts'
 
@@ -91,7 +91,7 @@ export function planMoveRequests(round: Round, group: string, instances: readonl
 /** Whether the previous move of a rebalance is still to come, or under way. */
 function isQueued({ cluster }: Round, { after }: StepRequest, group: string, going: readonly Step[]): boolean {
   if (after === undefined) return false
-  const steps = groupOf(after) === group ? going : (cluster.steps(groupOf(after))?.steps ?? [])
+  const steps = groupOf(after) === group ? going : stepsOf(cluster, groupOf(after))
   return (
     cluster.request(after)?.cause === rebalanceCause ||
     steps.some(({ unit, cause }) => unit === after && cause.kind === rebalanceCause)
@@ -100,11 +100,9 @@ function isQueued({ cluster }: Round, { after }: StepRequest, group: string, goi
 
 /** Whether an update, or the run of a oneshot, has begun since a rebalance was planned. */
 const isBusy = ({ cluster }: Round, unit: string, machine: string): boolean =>
-  [unit, ...cluster.companionsOf(unit)].some((name) => {
-    const owner = cluster.owner(name)
-    const state = owner === undefined ? undefined : cluster.application(owner)?.state
-    return isUpdating(state) || cluster.jobRunSinceMs(name, machine) !== undefined
-  })
+  [unit, ...cluster.companionsOf(unit)].some(
+    (name) => isUpdating(applicationOf(cluster, name)?.state) || cluster.jobRunSinceMs(name, machine) !== undefined,
+  )
 
 function isOpen(round: Round, request: StepRequest, { unit, machine, step }: Instance): boolean {
   if (machine === undefined || unit.requirements.global) return false

@@ -8,16 +8,17 @@ import type { StepWait } from '../facts/wait.ts'
 import type { Step, StepRequest } from '../steps.ts'
 import { type Candidate, compareByTurn } from './admission.ts'
 import { isLeaving } from './group-progress.ts'
-import { restartsOf } from './instance-timer.ts'
-import { hasPassed, type Instance, isDown, storedFailure, waitForInstance, withProblem } from './instances.ts'
-import type { UnitText } from './observation.ts'
-import { fitsNowhere, restartStep } from './requested-steps.ts'
+import { failureOf, hasPassed, type Instance, isDown, waitForInstance } from './instances.ts'
+import { applicationOf, type UnitText } from './observation.ts'
+import { fitsNowhere } from './requested-steps.ts'
 import type { Round, Write } from './round.ts'
 import { hasTakenOrder } from './step-kinds.ts'
 import { isServer } from './unit-text.ts'
 
 /** A unit's request, with the instances that it covers. */
 type Rolling = { readonly unit: string; readonly request: StepRequest; readonly instances: readonly Instance[] }
+
+const causes = { update: { kind: 'replace' }, restart: { kind: 'restart' }, move: { kind: 'move' } } as const
 
 type Members = Readonly<Record<'instances' | 'surplus', readonly Instance[]>>
 
@@ -30,10 +31,9 @@ type RollingPlan = {
 
 /** The text that an operator has requested for a unit. An application that takes the unit over cancels the request. */
 export function requestedText({ cluster }: Round, unit: string): UnitText | undefined {
-  const { hash, failure } = cluster.request(unit) ?? {}
-  if (hash === undefined || failure !== undefined) return undefined
-  const owner = cluster.owner(unit)
-  return owner !== undefined && cluster.application(owner) !== undefined ? undefined : cluster.text(hash)
+  const request = cluster.request(unit)
+  if (request?.hash === undefined || request.failure !== undefined) return undefined
+  return applicationOf(cluster, unit) === undefined ? cluster.text(request.hash) : undefined
 }
 
 /** Whether the instance's step belongs to a request that has halted. */
@@ -59,8 +59,10 @@ export function planRollingRequests(
   const failure = findFailure(round, active, all) ?? inheritedFailure(requests, active, all)
   if (failure !== undefined) return { candidates: [], writes: halt(active, failure) }
 
-  const writes = requests.flatMap((each) => advanceRequest(round, each, all, going))
-  return { writes, ...findNextStep(round, active, { instances, surplus }, going) }
+  // A step on a lost machine may never end, so no request waits for it.
+  const awaited = new Map([...going].filter(([{ phase }]) => phase !== 'lost'))
+  const writes = requests.flatMap((each) => advanceRequest(round, each, all, awaited))
+  return { writes, ...findNextStep(round, active, { instances, surplus }, awaited) }
 }
 
 /** The one step that comes next, or the instance that must pass before it. */
@@ -71,7 +73,7 @@ function findNextStep(
   going: ReadonlyMap<Instance, Step>,
 ): Omit<RollingPlan, 'writes'> {
   const covered = new Map(active.flatMap(({ request, instances }) => instances.map((each) => [each, request] as const)))
-  const busy = [...going.keys()].filter((each) => covered.has(each) && each.phase !== 'lost')
+  const busy = [...going.keys()].filter((each) => covered.has(each))
   // An instance that is in a step may get a newer text at once.
   const inTurn = busy.length > 0 ? busy : [...instances.toSorted(compareByTurn), ...surplus]
   const open = inTurn.flatMap((instance) => {
@@ -89,10 +91,7 @@ function findNextStep(
   const mayGoAhead = isForced || isDown(instance)
   const suspect = mayGoAhead ? undefined : [...instances, ...surplus].find((each) => isSuspect(round, request, each))
   if (suspect !== undefined) return { candidates: [], waitsFor: waitForInstance(round, suspect) }
-  const step: Step =
-    kind === 'restart'
-      ? restartStep(round, instance, { kind }, order)
-      : { kind, unit: instance.unit.name, machine: instance.machine, hash, cause: { kind: 'replace' } }
+  const step: Step = { kind, unit: instance.unit.name, machine: instance.machine, hash, order, cause: causes[kind] }
   return { candidates: [{ instance, step, isForced }] }
 }
 
@@ -159,32 +158,29 @@ function inheritedFailure(
 }
 
 function findFailure(round: Round, active: readonly Rolling[], all: readonly Instance[]): UpdateFailure | undefined {
-  const unforcedTexts = new Set(active.flatMap(({ request }) => (request.isForced ? [] : (request.hash ?? []))))
+  const unforcedTexts = new Set(active.filter(({ request }) => !request.isForced).map(({ request }) => request.hash))
   const inStep = active.flatMap(({ request, instances }) => instances.filter(({ step }) => isStepOf(request, step)))
   // An instance that has got the text earlier counts if it crashes again, or if its global unit is still halfway.
   const earlier = all.filter(
-    ({ hash, unit, timer }) => unforcedTexts.has(hash) && (timer?.restartedAtMs === round.nowMs || hash !== unit.hash),
+    ({ hash, unit, timer }) => unforcedTexts.has(hash) && (timer.restartedAtMs === round.nowMs || hash !== unit.hash),
   )
-  for (const instance of [...inStep, ...earlier]) {
-    const failure = failureOf(round, instance)
-    if (failure !== undefined) return storedFailure(instance, failure)
-  }
-  return undefined
+  return [...inStep, ...earlier].map((each) => failureInRequest(round, each)).find((failure) => failure !== undefined)
 }
 
 /** Stricter than in the update of an application, because nothing rolls a bad version back. */
-function failureOf(round: Round, instance: Instance): Instance['failure'] {
+function failureInRequest(round: Round, instance: Instance): UpdateFailure | undefined {
   const { unit, hash, step, run, timer, availability, isCurrent, settings, failure } = instance
   if (step?.kind === 'update' && hash !== step.hash) return undefined
   if (failure !== undefined) return failure
-  const { now, atPass } = restartsOf(timer)
-  if (now > atPass) return withProblem({ kind: 'unstable', minReadyMs: settings.minReadyMs }, timer?.problem)
-  if (availability === 'unplaced' && fitsNowhere(round, unit)) return { reason: { kind: 'no-machine' } }
+  if (timer.restarts.sincePass > 0)
+    return failureOf(instance, { kind: 'unstable', minReadyMs: settings.minReadyMs }, timer.problem)
+  if (availability === 'unplaced' && fitsNowhere(round, unit)) return failureOf(instance, { kind: 'no-machine' })
   if (!isCurrent || step === undefined) return undefined
-  if (run?.status === 'skipped' && !unit.requirements.global) return withProblem({ kind: 'failed' }, run.problem)
+  if (run?.status === 'skipped' && !unit.requirements.global)
+    return failureOf(instance, { kind: 'failed' }, run.problem)
   const text = step.hash === undefined ? undefined : round.cluster.text(step.hash)
   const isMeantToServe = text !== undefined && isServer(text)
-  return isMeantToServe && run?.status === 'succeeded' ? { reason: { kind: 'quit' } } : undefined
+  return isMeantToServe && run?.status === 'succeeded' ? failureOf(instance, { kind: 'quit' }) : undefined
 }
 
 /** The writes that give a new restart its order, or that end a request. */
@@ -203,8 +199,7 @@ function advanceRequest(
   // The ID of the order tells every leader which instances have been restarted for this request.
   if (request.kind === 'restart' && request.order === undefined && instances.length > 0)
     return [change({ ...request, order: round.cluster.nextOrder(unit) })]
-  const isInStep = (each: Instance): boolean => isStepOf(request, going.get(each)) && each.phase !== 'lost'
-  const isThrough = (each: Instance): boolean => hasBegun(request, each) && !isInStep(each)
+  const isThrough = (each: Instance): boolean => hasBegun(request, each) && !isStepOf(request, going.get(each))
   return instances.every(isThrough) ? [...finishUpdate(round, unit), change(undefined)] : []
 }
 

@@ -45,19 +45,20 @@ export type SparesPlan = {
   readonly removalWait?: StepWait | undefined
 }
 
+/** The write that makes an application the owner of a name, unless it is that already. */
+export function claimUnit({ cluster }: Round, application: string, unit: string): readonly Write[] {
+  const before = cluster.owner(unit)
+  return before === application ? [] : [{ kind: 'owner', unit, before, after: application }]
+}
+
 /** The writes that create a unit of an application. The owner comes first, so that no unit is ever without it. */
 export const createUnit = (
-  { cluster }: Round,
+  round: Round,
   application: string,
   unit: string,
   text: UnitText,
   targetState: 'inactive' | 'loaded' | 'launched',
-): readonly Write[] => [
-  ...(cluster.owner(unit) === application
-    ? []
-    : [{ kind: 'owner', unit, before: cluster.owner(unit), after: application } as const]),
-  { kind: 'create', unit, text, targetState },
-]
+): readonly Write[] => [...claimUnit(round, application, unit), { kind: 'create', unit, text, targetState }]
 
 /** Chooses the spares among the instances above the count, creates the missing ones, and removes what is not needed. */
 export function planSpares(round: Round, input: SparesInput, need: SpareNeed): SparesPlan {
@@ -160,7 +161,7 @@ export type SurplusPlan = {
  */
 export function heldCompanions(plans: readonly SurplusPlan[]): ReadonlySet<string> {
   const removed = new Set(
-    plans.flatMap(({ writes }) => writes.flatMap((write) => (write.kind === 'destroy' ? write.unit : []))),
+    plans.flatMap(({ writes }) => writes.filter((write) => write.kind === 'destroy').map(({ unit }) => unit)),
   )
   const working = new Set(
     plans.flatMap(({ surplus }) =>
@@ -184,9 +185,9 @@ const isDraining = ({ cluster }: Round, { machine }: Instance): boolean =>
 /** The lowest number that is free. A name that a machine still reports is not, because that state would mislead. */
 function freeInstanceName({ cluster }: Round, { group, instanceNames, tied }: SparesInput): string {
   const isFree = (unit: string): boolean => cluster.unit(unit) === undefined && !cluster.isLoaded(unit)
+  const templates = [group, ...tied.map(({ name }) => name)]
   for (let number = 1; ; number++) {
     const name = instanceName(group, number)
-    if (!instanceNames.has(name) && isFree(name) && tied.every((spec) => isFree(instanceName(spec.name, number))))
-      return name
+    if (!instanceNames.has(name) && templates.every((template) => isFree(instanceName(template, number)))) return name
   }
 }

@@ -19,6 +19,7 @@ import type { UnitText } from './observation.ts'
 type Options = readonly UnitOption[]
 
 const settings = new WeakMap<Options, FleetSettings>()
+const expandedSettings = new WeakMap<Options, Map<string, FleetSettings>>()
 const changes = new WeakMap<Options, WeakMap<Options, UnitTextChange>>()
 const requirements = new WeakMap<Options, Map<string, FleetRequirements>>()
 
@@ -92,3 +93,12 @@ export function requirementsOf(name: string, { options }: UnitText): FleetRequir
   const byName = getOrCreate(requirements, options, () => new Map())
   return getOrCreate(byName, name, () => readRequirements(name, options))
 }
+
+/** The settings of a unit with this text, with its specifiers expanded. */
+export function expandedSettingsOf(name: string, { options }: UnitText): FleetSettings {
+  const byName = getOrCreate(expandedSettings, options, () => new Map())
+  return getOrCreate(byName, name, () => readFleetSettings(name, options))
+}
+
+/** Whether a unit's name is that of a template, such as `web@.service`. */
+export const isTemplate = (name: string): boolean => /^[^@]+@\.\w+$/.test(name)

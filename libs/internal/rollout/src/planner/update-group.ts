@@ -9,7 +9,7 @@ import type { ApplicationContext } from './application-context.ts'
 import type { GroupProgress } from './group-progress.ts'
 import { deferForJobs, type Handshake, movesWithText } from './handshake.ts'
 import { compareByAvailability, type Instance, isDown, isStopped } from './instances.ts'
-import type { StoredUnit, UnitText } from './observation.ts'
+import { ownedNames, type StoredUnit, type UnitText } from './observation.ts'
 import type { GroupSpec } from './parsed-revision.ts'
 import { type GroupDemands, planSteps } from './plan-group.ts'
 import { setTargetState } from './removal.ts'
@@ -85,7 +85,7 @@ export function updateGroup(
     tied,
     surplusOf,
     goalOf: group.goalOf,
-    isJudged: group.isJudged,
+    judged: group.judged,
     candidates: [...updates, ...starts.candidates],
     holdWait: crashWait,
     waitsFor: waitOfUpdate(group, surroundings),
@@ -126,10 +126,10 @@ export function companionSpec(group: GroupTurn): readonly GroupSpec[] {
 
 /** A new unit gets the good text while its group waits for its turn or for `promote`, and after a failure. */
 function specOfNewUnits(group: GroupTurn): GroupSpec | undefined {
-  const { open, good, mayCreateGood, failed, canaryRoom, instances } = group
+  const { open, rollbackTarget, failed, canaryRoom, instances } = group
   if (open !== undefined && canaryRoom === Number.POSITIVE_INFINITY) return open
   if (mayHaveNewerData(group)) return failed
-  if (mayCreateGood && good !== undefined) return good
+  if (rollbackTarget !== undefined) return rollbackTarget
   // A group that the failed update has not reached stays absent.
   return instances.length > 0 ? failed : undefined
 }
@@ -153,7 +153,7 @@ function creations(round: Round, context: ApplicationContext, group: GroupTurn):
     if (isTemplate) return create(spec?.text, 'inactive')
     if (spec?.instances.has(unit)) return create(spec.instances.get(unit), spec.targetState)
     // An earlier group may need this unit beside it, so it is loaded before its turn.
-    const isAwaitedAnchor = goal?.isAnchor && context.application.unitsToStart?.includes(unit)
+    const isAwaitedAnchor = goal?.isAnchor && context.unitsToStart.has(unit)
     return goal?.targetState === 'loaded' || isAwaitedAnchor ? create(goal?.instances.get(unit), 'loaded') : []
   })
 }
@@ -161,24 +161,22 @@ function creations(round: Round, context: ApplicationContext, group: GroupTurn):
 /** The changes of text that interrupt no instance, and the last write of a global unit's update. */
 function directWrites(round: Round, context: ApplicationContext, group: GroupTurn): readonly Write[] {
   const { cluster } = round
-  const { name, open: goal, instanceNames, outdated, isThrough } = group
+  const { name, open: goal, instanceNames, goalUnits, outdated, isThrough } = group
   if (goal === undefined) return []
   const writes: Write[] = []
   const template = instanceNames.has(name) ? undefined : cluster.unit(name)
   if (template !== undefined && template.hash !== goal.text.hash && isThrough) {
     writes.push({ kind: 'text', unit: name, before: template.hash, after: goal.text })
   }
-  for (const [unitName, after] of goal.instances) {
-    const unit = cluster.unit(unitName)
-    if (unit === undefined || unit.hash === after.hash) continue
+  for (const { unit, text: after } of goalUnits.filter(({ unit, text }) => unit.hash !== text.hash)) {
     const { global } = unit.requirements
     const interrupts = needsStep(unit, after)
     // A build runs again, or its tag would stay on the image of the failed revision.
     const skipsRun = context.isRollback && interrupts && !global && describeUnit(after).role === 'job'
-    const isReplacedWhole = unit.targetState !== 'launched' || global !== requirementsOf(unitName, after).global
+    const isReplacedWhole = unit.targetState !== 'launched' || global !== requirementsOf(unit.name, after).global
     const haveAllMachinesText = global && isThrough
     if (!interrupts || skipsRun || isReplacedWhole || haveAllMachinesText) {
-      writes.push({ kind: 'text', unit: unitName, before: unit.hash, after, skipsRun })
+      writes.push({ kind: 'text', unit: unit.name, before: unit.hash, after, skipsRun })
     }
   }
   for (const { instance, text } of outdated) {
@@ -188,8 +186,9 @@ function directWrites(round: Round, context: ApplicationContext, group: GroupTur
   return writes
 }
 
-function textOf({ unit, hash }: Instance, { good }: GroupProgress): UnitText | undefined {
-  return [unit, good?.instances.get(unit.name)].find((text) => text?.hash === hash)
+/** The text that the registry gives an instance, if it is that of its unit or of a revision that matters. */
+function textOf({ unit, hash }: Instance, { goalTexts, good }: GroupProgress): UnitText | undefined {
+  return [unit, goalTexts.get(unit.name), good?.instances.get(unit.name)].find((text) => text?.hash === hash)
 }
 
 function updateCandidates(round: Round, context: ApplicationContext, group: GroupTurn): readonly Candidate[] {
@@ -205,20 +204,19 @@ function updateCandidates(round: Round, context: ApplicationContext, group: Grou
     const [movesCompanions, drainMs] = [movesWithText(round, unit, text), drainMsOfUpdate(unit, text)]
     return [{ instance, step: update, isForced: application.isForced, movesCompanions, drainMs }]
   })
-  if (candidates.length <= group.canaryRoom) return candidates
   return candidates
     .toSorted((one, other) => compareByAvailability(one.instance, other.instance))
     .slice(0, group.canaryRoom)
 }
 
 /** Starts the units that were stopped or failing when the revision was committed, once they have its text. */
-function planStarts(round: Round, { application, cause }: ApplicationContext, { open: goal, instances }: GroupTurn) {
+function planStarts(round: Round, { application, cause, unitsToStart }: ApplicationContext, group: GroupTurn) {
+  const { open: goal, goalUnits, instances } = group
   const writes: Write[] = []
   const candidates: Candidate[] = []
   const started: string[] = []
-  for (const name of application.unitsToStart ?? []) {
-    const [unit, text] = [round.cluster.unit(name), goal?.instances.get(name)]
-    if (goal === undefined || unit === undefined || text === undefined) continue
+  if (goal === undefined) return { writes, candidates, started }
+  for (const { unit, text } of goalUnits.filter(({ unit }) => unitsToStart.has(unit.name))) {
     const own = instances.filter((instance) => instance.unit === unit)
     if (unit.targetState !== goal.targetState) {
       if (unit.hash === text.hash || goal.targetState === 'loaded') writes.push(setTargetState(unit, goal.targetState))
@@ -226,14 +224,11 @@ function planStarts(round: Round, { application, cause }: ApplicationContext, { 
     }
     // An instance with another text gets a new process from its update.
     const idle = own.filter(
-      (instance) =>
-        needsStart(instance) &&
-        instance.step === undefined &&
-        !needsStep(instance.hash === text.hash ? text : unit, text),
+      (instance) => needsStart(instance) && instance.step === undefined && !needsStep(textOf(instance, group), text),
     )
     for (const instance of idle)
       candidates.push({ instance, step: restartStep(round, instance, cause), isForced: application.isForced })
-    if (idle.length === 0) started.push(name)
+    if (idle.length === 0) started.push(unit.name)
   }
   return { writes, candidates, started }
 }
@@ -246,8 +241,8 @@ export const needsStart = ({ unit, run, failing, availability }: Instance): bool
 /** Repairs and deletes keys that no longer mean anything: an invalid target state, `text-MACHINE`, the owner of no unit. */
 function leftovers({ cluster }: Round, context: ApplicationContext, group: GroupProgress): readonly Write[] {
   const { name, goal, good, instances, instanceNames } = group
-  return [...cluster.unitsOf(name)].flatMap((unitName): readonly Write[] => {
-    if (cluster.owner(unitName) !== context.name) return []
+  const running = new Set(instances.filter((each) => !isStopped(each)).map(({ key }) => key))
+  return ownedNames(cluster, context.name, name).flatMap((unitName): readonly Write[] => {
     const unit = cluster.unit(unitName)
     if (unit === undefined)
       return unitName === name || instanceNames.has(unitName)
@@ -255,20 +250,20 @@ function leftovers({ cluster }: Round, context: ApplicationContext, group: Group
         : [{ kind: 'destroy', unit: unitName, before: undefined }]
     const spec = goal ?? good
     if (unit.targetState === undefined && spec?.instances.has(unitName)) return [setTargetState(unit, spec.targetState)]
-    return staleMachineTexts(unit, cluster.machineTexts(unitName), instances, goal?.instances.get(unitName))
+    return staleMachineTexts(unit, cluster.machineTexts(unitName), running, goal?.instances.get(unitName))
   })
 }
 
+/** @param running the keys of the instances that are meant to run */
 function staleMachineTexts(
   unit: StoredUnit,
   texts: ReadonlyMap<string, string>,
-  instances: readonly Instance[],
+  running: ReadonlySet<string>,
   goal: UnitText | undefined,
 ): readonly Write[] {
-  if (texts.size === 0) return []
-  const own = unit.requirements.global ? instances.filter((each) => each.unit === unit) : []
-  const running = new Set(own.filter((each) => !isStopped(each)).map(({ machine }) => machine))
   return [...texts]
-    .filter(([machine, hash]) => hash === unit.hash || (unit.hash === goal?.hash && !running.has(machine)))
+    .filter(
+      ([machine, hash]) => hash === unit.hash || (unit.hash === goal?.hash && !running.has(`${unit.name}/${machine}`)),
+    )
     .map(([machine, before]) => ({ kind: 'machine-text', unit: unit.name, machine, before, after: undefined }))
 }

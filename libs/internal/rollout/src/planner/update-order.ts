@@ -6,7 +6,6 @@ import { findHandovers } from './handover.ts'
 import { asBlocker } from './instances.ts'
 import { setTargetState } from './removal.ts'
 import type { Round } from './round.ts'
-import { isJob } from './unit-text.ts'
 import type { GroupTurn } from './update-group.ts'
 
 export type UpdateOrder = ReturnType<typeof orderUpdate>
@@ -23,23 +22,23 @@ export function orderUpdate(
   const updating = isUpdating ? groups : []
   const unfinished = new Set(updating.filter(({ isUpdated }) => !isUpdated).map((group) => group.name))
   const handovers = findHandovers(round, name, updating, leaving)
-  const givers = new Set([...handovers.values()].flatMap((handover) => handover.givers))
+  const givers = new Set(groups.flatMap((group) => [...handovers.givers.get(group.name)]))
 
-  const earlierGroupOf = ({ name: group, goal }: GroupProgress): string | undefined => {
+  const earlierGroupsOf = ({ name: group, goal }: GroupProgress): readonly string[] => {
     // A job does not run in a rollback, and the groups after it cannot start again while it has failed.
-    if (isRollback && goal !== undefined && isJob(goal.text)) return undefined
+    if (isRollback && goal?.isJob) return []
     // An earlier group may be waiting for this one's data.
-    if (givers.has(group)) return undefined
-    return [...(isRollback ? order.later : order.earlier).get(group)].find((other) => unfinished.has(other))
+    if (givers.has(group)) return []
+    return [...(isRollback ? order.later : order.earlier).get(group)].filter((other) => unfinished.has(other))
   }
   const turnOf = (group: GroupProgress): GroupTurn => {
-    const handover = handovers.get(group.name)
-    const blockedBy = earlierGroupOf(group) ?? handover?.predecessors[0]?.name ?? handover?.givers[0]
+    const holders = Array.from(handovers.predecessors.get(group.name), (unit) => unit.name)
+    const [blockedBy] = [...earlierGroupsOf(group), ...holders, ...handovers.givers.get(group.name)]
     return { ...group, blockedBy, open: blockedBy === undefined ? group.goal : undefined }
   }
   const predecessors = groups
-    .filter((group) => earlierGroupOf(group) === undefined)
-    .flatMap((group) => handovers.get(group.name)?.predecessors ?? [])
+    .filter((group) => earlierGroupsOf(group).length === 0)
+    .flatMap((group) => [...handovers.predecessors.get(group.name)])
 
   const servers = groups.flatMap((group) => group.servers)
   const suspect = findSuspect(round, application, servers)
