@@ -104,6 +104,27 @@ it('signals for the type interface and the Unit interface are applied as one cha
   expect(announced).toEqual([name])
 })
 
+it('a unit that is about to start again does not look as if a new run had ended by itself', async () => {
+  const { watch, tell } = watchOn(createBus())
+  await watch.add([name])
+  const seen = async (service: Record<string, unknown>, unit: Record<string, unknown>) => {
+    tell(serviceInterface, service)
+    tell(unitInterface, unit)
+    await watch.settled()
+    return watch.runtimeOf(name)
+  }
+  const dead = { ActiveState: 'inactive', SubState: 'dead' }
+  await seen({ MainPID: 7 }, running)
+  const stopped = await seen({ MainPID: 0, ExecMainCode: 2, ExecMainStatus: 15 }, { ...running, ...dead })
+  expect(stopped).toMatchObject({ wasStopped: true })
+  const next = { InvocationID: Buffer.alloc(16, 2) }
+  expect(await seen({ ExecMainCode: 0, ExecMainStatus: 0 }, { ...dead, ...next })).toEqual(stopped)
+  expect(await seen({ MainPID: 8 }, { ...running, ...next })).toMatchObject({
+    activeState: 'active',
+    invocationId: '02'.repeat(16),
+  })
+})
+
 it('a signal that arrives during a read wins over the reply', async () => {
   const bus = createBus()
   const { watch, tell } = watchOn(bus)

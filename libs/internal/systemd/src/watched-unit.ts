@@ -89,12 +89,24 @@ export const createWatchedUnit = (name: string): WatchedUnit => ({
 export function applyPropertiesChanged(unit: WatchedUnit, [about, changes]: readonly unknown[]): boolean {
   const changed = Object.entries(changes ?? {}).filter(([key]) => trackedProperties.has(key))
   for (const [key, value] of changed) unit.pendingChanges[key] = normalizeProperty(key, variantValue(value))
-  if (about !== unitInterface) return false
+  if (about !== unitInterface || isAboutToStart(unit)) return false
   const isNew = Object.entries(unit.pendingChanges).some(([key, value]) => unit.properties[key] !== value)
   applyProperties(unit, unit.pendingChanges)
   unit.pendingChanges = {}
   unit.signalCount += 1
   return isNew
+}
+
+/**
+ * As a start begins, systemd gives the unit a new invocation and forgets how the last run has ended. It signals that an
+ * instant before the state changes. Applied alone, this would be a run that has ended by itself, and is not started again.
+ */
+function isAboutToStart({ properties, pendingChanges }: WatchedUnit): boolean {
+  const next = { ...properties, ...pendingChanges }
+  const hasChanged = (key: string): boolean => next[key] !== properties[key]
+  const hasStayedInactive =
+    next['ActiveState'] === 'inactive' && !hasChanged('ActiveState') && !hasChanged('InactiveExitTimestampMonotonic')
+  return hasStayedInactive && next['InvocationID'] !== undefined && hasChanged('InvocationID')
 }
 
 export function applyProperties(unit: WatchedUnit, changed: Properties): void {

@@ -108,6 +108,30 @@ const mainPidOf = async (units: UnitManager, name: string): Promise<number | und
 /** Every case; run them one after the other, as root, on a machine with systemd. */
 export const dbusCases: readonly DbusCase[] = [
   {
+    name: 'D-Bus: a service that is restarted from outside never looks as if it had ended by itself',
+    run: async (unitsDirectory) => {
+      const name = 'contract-restarted.service'
+      await using units = await openManager({ unitsDirectory })
+      await units.load(name, loadableUnit(`[Unit]\nStartLimitIntervalSec=0\n${sleeper.text}`))
+      await units.reload()
+      await units.start(name)
+      await waitForUnitState(units, name, 'running', isRunning)
+      const done = new AbortController()
+      const ends: UnitRuntimeState[] = []
+      const watching = (async () => {
+        for await (const _ of units.changes(done.signal)) {
+          const state = (await units.list()).get(name)
+          if (state?.activeState === 'inactive' && !state.wasStopped) ends.push(state)
+        }
+      })()
+      for (let count = 0; count < 50; count++) await systemctl('restart', name)
+      done.abort()
+      await watching
+      await units.unload(name)
+      deepStrictEqual(ends, [])
+    },
+  },
+  {
     name: 'D-Bus: a loaded unit is linked and enabled at run time; unloading takes both away',
     run: async (unitsDirectory) => {
       await using units = await openManager({ unitsDirectory })
