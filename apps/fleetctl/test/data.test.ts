@@ -353,6 +353,7 @@ it('a unit that starts after the pause of its backup is no problem, although its
   const { systemd, failCheck } = cluster.machine(1)
   systemd.slowStart(job)
   systemd.elapse('fleet-backup-db.timer')
+  cluster.machine(1).backups.begunPauses.add(job)
   const resume = systemd.pause(['db.service'], () => undefined)
   await advance(world, 1000)
   failCheck('db.service', 'the database is starting up')
@@ -364,6 +365,46 @@ it('a unit that starts after the pause of its backup is no problem, although its
   expect(await succeed('status')).toContain('in progress: db.service: backup')
   await advance(world, 25_000)
   expect(await run('status')).toMatchObject({ exit: 1, output: expect.stringContaining('starting up') })
+})
+
+it('a unit that is down while its backup runs is paused only from the moment when the backup says so', async () => {
+  const { world, cluster } = await openShop()
+  const { systemd, backups } = cluster.machine(1)
+  const reason = async () => (await cluster.client.getState('db.service'))?.report?.reason?.kind
+  systemd.slowStart(job)
+  systemd.elapse('fleet-backup-db.timer')
+  const startAgain = systemd.pause(['db.service'], () => undefined)
+  await advance(world, 5000)
+  expect(await reason()).toBe('stopped')
+  startAgain()
+  await advance(world, 3000)
+  backups.begunPauses.add(job)
+  systemd.pause(['db.service'], () => undefined)
+  await advance(world, 3000)
+  expect(await reason()).toBe('paused')
+  // The agent may learn that the unit starts again only after the run has written its result.
+  backups.begunPauses.delete(job)
+  systemd.elapse('fleet-backup-db.timer')
+  await advance(world, 3000)
+  expect(await reason()).toBe('paused')
+})
+
+it('a restore waits for the pause of a backup that the new home makes up for at once', async () => {
+  const shop = await openShop(database.replace('BackupPauseSec=30', 'BackupPauseSec=300'))
+  const { world, cluster, succeed } = shop
+  await cluster.powerOff(1)
+  await advance(world, 30_000)
+  const { systemd, backups } = cluster.machine(2)
+  systemd.slowStart(job)
+  world.meanwhile = () => {
+    if (served(shop).length === 0 || backups.begunPauses.has(job)) return
+    systemd.elapse('fleet-backup-db.timer')
+    backups.begunPauses.add(job)
+    // Longer than any ReadyTimeoutSec= of the set, and within BackupPauseSec=.
+    void cluster.clock.sleep(140_000).then(systemd.pause(['db.service'], () => undefined))
+  }
+  await succeed('data restore --yes db m3')
+  expect([backups.begunPauses.has(job), served(shop)]).toEqual([true, [expect.stringContaining('m3: rows')]])
 })
 
 it('the data commands say that an application is being destroyed, and how to get it back', async () => {

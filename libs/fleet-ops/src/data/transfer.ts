@@ -76,6 +76,16 @@ export async function* followTransfer(
   return outcome ?? { ...seen, kind: 'timeout' }
 }
 
+/**
+ * `ReadyTimeoutSec=` does not count during a pull, a start job, or the pause of a backup. The new home makes up for a
+ * missed backup at once, so its pause may come before the unit was ever seen ready.
+ */
+const hasOwnLimit = ({ kind, state, reason }: UnitHealth): boolean =>
+  kind === 'pulling' ||
+  (kind === 'starting' && state?.activeState === 'activating') ||
+  reason?.kind === 'paused' ||
+  reason?.kind === 'job-runs'
+
 /** Returns the function that judges the units of a set in each snapshot after the transfer; `undefined` while they start. */
 function createTransferArrivalCheck() {
   let startedAtMs: number | undefined
@@ -87,11 +97,7 @@ function createTransferArrivalCheck() {
     const pending = classifyUnits({ units, states, machines: now.machines, anomalies: undefined }).filter(
       (health) => launched.has(health.name) && !isHealthyStatus(health),
     )
-    // A pull and a start job have their own limits.
-    const isAtWork = pending.some(
-      ({ kind, state }) => kind === 'pulling' || (kind === 'starting' && state?.activeState === 'activating'),
-    )
-    if (startedAtMs === undefined || isAtWork) startedAtMs = elapsedMs
+    if (startedAtMs === undefined || pending.some(hasOwnLimit)) startedAtMs = elapsedMs
     const failed = pending.filter(({ kind }) => kind === 'failed' || kind === 'restarting')
     failingSinceMs = failed.length === 0 ? undefined : (failingSinceMs ?? elapsedMs)
     if (elapsedMs - (failingSinceMs ?? elapsedMs) >= staleFailureMs)

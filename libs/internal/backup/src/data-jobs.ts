@@ -8,7 +8,12 @@ import * as v from 'valibot'
 import { runCommand } from './adapters/command.ts'
 import { jobFiles, readJson, shortNameOf, writeJson } from './job-files.ts'
 
-const runningSchema = v.object({ pid: v.number(), atMs: v.number(), wantsPause: v.optional(v.boolean()) })
+const runningSchema = v.object({
+  pid: v.number(),
+  atMs: v.number(),
+  wantsPause: v.optional(v.boolean()),
+  hasPauseBegun: v.optional(v.boolean()),
+})
 
 /**
  * Implements `DataJobs` of `@cluster/fleet`.
@@ -17,6 +22,10 @@ const runningSchema = v.object({ pid: v.number(), atMs: v.number(), wantsPause: 
  */
 export function createDataJobs(program: readonly string[], root = '') {
   const enqueue = createKeyedSerialQueue()
+  const readLivingRun = (job: string) => {
+    const running = v.parse(v.optional(runningSchema), readJson(jobFiles(job, root).running))
+    return running !== undefined && existsSync(`/proc/${running.pid}`) ? running : undefined
+  }
   return {
     async writeOrders(job: string, orders: BackupOrders | undefined): Promise<void> {
       const files = jobFiles(job, root)
@@ -31,10 +40,8 @@ export function createDataJobs(program: readonly string[], root = '') {
       const failure = { kind: 'failed', text: 'the backup was killed', hint } as const
       return { endedAtMs: running.atMs, failure } satisfies BackupResult
     },
-    async isPauseWanted(job: string): Promise<boolean> {
-      const running = v.parse(v.optional(runningSchema), readJson(jobFiles(job, root).running))
-      return running?.wantsPause === true && existsSync(`/proc/${running.pid}`)
-    },
+    isPauseWanted: async (job: string): Promise<boolean> => readLivingRun(job)?.wantsPause === true,
+    hasPauseBegun: async (job: string): Promise<boolean> => readLivingRun(job)?.hasPauseBegun === true,
     run: (job: string, task: DataTask, signal: AbortSignal): Promise<unknown> =>
       enqueue(job, () => runTask(program, job, task, signal)),
   }

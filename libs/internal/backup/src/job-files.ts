@@ -18,7 +18,7 @@ export function jobFiles(job: string, root = '') {
   return {
     orders: `${base}.orders`,
     result: `${base}.result`,
-    /** Exists while a run has no result, and says whether the run wants its pause. It stays if the run is killed. */
+    /** Exists while a run has no result, and says whether the run wants its pause, or has begun it. It stays if the run is killed. */
     running: `${base}.running`,
     /** What the earlier tasks of a transfer have found out. It only saves time. */
     notes: `${base}.notes`,

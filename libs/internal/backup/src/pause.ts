@@ -4,8 +4,9 @@
  * its time limit, so the units come back whatever happens here, and a unit that was stopped stays stopped.
  */
 import type { BackupSet } from '@cluster/rollout'
+import { hasEnded } from '@cluster/unit-manager'
 import { DataFailureError } from './failure.ts'
-import { shortNameOf } from './job-files.ts'
+import { filesOf, readJson, shortNameOf, writeJson } from './job-files.ts'
 import type { DataContext, PauseLimit, ServiceState } from './ports.ts'
 import { pauseLimit } from './save.ts'
 
@@ -48,7 +49,12 @@ const startWaitMs = 3_600_000
 export const waitUntilStarted = (context: DataContext, readStarting: () => readonly string[]): Promise<void> =>
   waitForNoObstacle(context, async () => {
     const states = (await readStates(context)).filter(({ isOneshot, isTriggered }) => !(isOneshot && isTriggered))
-    return findObstacle(context.set, states, readStarting())
+    // A start that is still queued, for example behind that of a volume, would be held by the gate before it has begun.
+    const queued = states.find(
+      ({ name, activeState, hasQueuedJob }) =>
+        hasQueuedJob && hasEnded(activeState) && context.set.writers.includes(name),
+    )
+    return findObstacle(context.set, states, readStarting()) ?? (queued && { kind: 'start', unit: queued.name })
   })
 
 /**
@@ -117,6 +123,12 @@ export type Pause = PauseLimit & {
   readonly hasHeld: () => Promise<boolean>
 }
 
+/** Tells the agent that the backup is the cause of the stops that follow. The run's next word about its pause ends that. */
+function announcePause(context: DataContext): void {
+  const { running } = filesOf(context)
+  writeJson(running, Object.assign({}, readJson(running), { hasPauseBegun: true }))
+}
+
 /** Stops the writers, calls `work`, and lets them start again. Returns `undefined` if a job or a start has come first. */
 export async function whilePaused<Value>(
   context: DataContext,
@@ -148,6 +160,7 @@ export async function whilePaused<Value>(
     const units = unitsToRestart(set, states)
     if (units.length > 0) {
       context.say(`Stopping ${units.join(', ')} for at most ${set.pauseMs / 1000} s.`)
+      announcePause(context)
       await context.units.restart(units, signal)
     }
     const isDown = async (): Promise<boolean> => unitsToRestart(set, await readStates(paused)).length === 0

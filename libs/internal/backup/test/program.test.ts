@@ -1,5 +1,5 @@
 import { assert, expect, it } from 'vitest'
-import { createWorld } from './world.ts'
+import { createWorld, job } from './world.ts'
 
 it('a backup stops the unit for its second pass only, and another machine restores it', async () => {
   const { machine, repository } = createWorld()
@@ -14,6 +14,26 @@ it('a backup stops the unit for its second pass only, and another machine restor
   expect(repository.snapshots).toMatchObject([{ id: snapshot?.id, tags: ['complete'] }])
   expect(await other.restore()).toMatchObject({ snapshot: { id: snapshot?.id }, setAside: [] })
   expect(other.read('/var/lib/db')).toEqual({ 'base/1': 'rows' })
+})
+
+it('a backup tells the agent of its pause only while it has stopped the unit', async () => {
+  const { machine, repository } = createWorld()
+  const home = machine('node1', { '/var/lib/db/base/1': 'rows' })
+  const seen: Promise<boolean>[] = []
+  repository.before = (operation) => operation === 'save' && seen.push(home.jobs.hasPauseBegun(job))
+  await home.backup()
+  expect(await Promise.all([...seen, home.jobs.hasPauseBegun(job)])).toEqual([false, true, false])
+})
+
+it('a backup waits for a first start that is still queued', async () => {
+  const home = createWorld().machine('node1', { '/var/lib/db/base/1': 'rows' })
+  home.units.set('db.service', { activeState: 'inactive', hasQueuedJob: true })
+  const say = (line: string): void => {
+    if (line.includes('db.service is ready'))
+      home.units.set('db.service', { activeState: 'active', hasQueuedJob: false })
+  }
+  await home.backup({}, { say })
+  expect(home.units.events).toEqual(['stop db.service', 'start db.service'])
 })
 
 it('a move brings a volume with what was written after the first pass', async () => {

@@ -32,6 +32,8 @@ export type FakeBackups = {
   readonly orders: Map<string, BackupOrders>
   /** The services whose present run wants to stop the units, or has stopped them. */
   readonly wantedPauses: Set<string>
+  /** The services whose present run has begun to stop the units. */
+  readonly begunPauses: Set<string>
   /** The tasks that run now. */
   readonly tasks: ReadonlySet<DataTask>
   /** Ends the present run of a backup's service with a snapshot or a failure. For a `FakeHost` that runs the service. */
@@ -54,6 +56,7 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
   const orders = new Map<string, BackupOrders>()
   const results = new Map<string, { readonly invocation: string; readonly result: BackupResult }>()
   const wantedPauses = new Set<string>()
+  const begunPauses = new Set<string>()
   const tasks = new Set<DataTask>()
   /** The IDs of the transfers whose data is in place. */
   const installed = new Set<string>()
@@ -134,6 +137,7 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
       return results.get(job)?.result
     },
     isPauseWanted: async (job) => wantedPauses.has(job),
+    hasPauseBegun: async (job) => begunPauses.has(job),
     async run(_job, task, signal) {
       if (task.action === 'install' && !installed.has(task.id)) setAside(task.set)
       tasks.add(task)
@@ -149,5 +153,5 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
     orders.clear()
     results.clear()
   }
-  return { disk, repository, faults, orders, wantedPauses, tasks, finishRun, reboot, jobs }
+  return { disk, repository, faults, orders, wantedPauses, begunPauses, tasks, finishRun, reboot, jobs }
 }

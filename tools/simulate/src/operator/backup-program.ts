@@ -45,6 +45,7 @@ export function spawnBackup(host: BackupHost, { unit, argv, exit }: FakeProcessR
     // Like the real program, it waits for the jobs of its own set by itself.
     const isRunning = (name: string): boolean => name !== unit && systemd.runtimeOf(name)?.activeState === 'activating'
     if (set.units.some(isRunning) || awaitsStep) return after(200, lastPass)
+    backups.begunPauses.add(unit)
     for (const name of set.writers) paused.add(name)
     const release = systemd.pause(set.writers, () => fault === 'hang' || after(passMs, finish))
     resume = () => {
@@ -60,6 +61,7 @@ export function spawnBackup(host: BackupHost, { unit, argv, exit }: FakeProcessR
     onEnded() {
       ended.abort('ended')
       backups.wantedPauses.delete(unit)
+      backups.begunPauses.delete(unit)
       // In a reboot, the fake systemd is still forgetting its units.
       queueMicrotask(resume)
     },

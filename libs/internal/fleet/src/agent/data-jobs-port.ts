@@ -8,6 +8,8 @@ export type DataJobs = {
   readonly readResult: (job: string) => Promise<unknown>
   /** Whether the service's present run wants to stop the units, or has stopped them. */
   readonly isPauseWanted: (job: string) => Promise<boolean>
+  /** Whether that run has begun to stop the units. It says so before it stops the first one. */
+  readonly hasPauseBegun: (job: string) => Promise<boolean>
   /**
    * Ends any task of this job that an earlier fleetd has left running, and runs this one. The signal stops it.
    * @returns a `DataTaskResult` as parsed JSON, also if the program cannot be started

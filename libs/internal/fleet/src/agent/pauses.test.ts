@@ -8,6 +8,7 @@ const [unit, job] = ['db.service', 'fleet-backup-db.service']
 // Only the parts that the function reads.
 const view = {
   units: new Map([[unit, { targetState: 'launched' }]]),
+  states: new Map(),
   records: { backup: new Map([[job, { set: { mode: 'stop', units: [unit, job] } }]]) },
 } as unknown as ClusterView
 
@@ -19,12 +20,15 @@ it.each<readonly [string, Partial<UnitRuntimeState>, string | undefined]>([
   ['is about to start again', { invocationId: '2' }, 'paused'],
   ['has ended by itself', { invocationId: '1', exit }, undefined],
   ['has never run', {}, undefined],
-])('during its backup, a unit that %s', (_, state, kind) => {
+])('during the pause of its backup, a unit that %s', (_, state, kind) => {
   const runtimes = new Map([
     [unit, { ...inactive, ...state }],
     [job, { ...inactive, activeState: 'activating' }],
   ])
-  expect(backupPauseOf(view, unit, runtimes)?.kind).toBe(kind)
+  const input = { view, runtimes, machine: 'm1' }
+  expect(backupPauseOf({ ...input, pausing: new Set([job]) }, unit)?.kind).toBe(kind)
+  // A first start looks like a resumed one for an instant, and a missed backup runs just then.
+  expect(backupPauseOf({ ...input, pausing: new Set() }, unit), 'before the pause').toBeUndefined()
 })
 
 it.each([

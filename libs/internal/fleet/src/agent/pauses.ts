@@ -1,10 +1,11 @@
-/** Which units are down for a backup, a move with data or a restore. Pure. */
+/** Which units are down for a backup, a move with data or a restore. */
 import type { UnitFailureReason } from '@cluster/fleet-api'
 import { isExecuting } from '@cluster/fleet-api'
 import { type BackupRecord, isPausedOn, isTransferring } from '@cluster/rollout'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import { backupRecordOf, findSharedPlace } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
+import type { DataJobs } from './data-jobs-port.ts'
 
 type Runtimes = ReadonlyMap<string, UnitRuntimeState>
 
@@ -53,10 +54,39 @@ export function unitsToPause(view: ClusterView, runtimes: Runtimes, machine: str
   })
 }
 
+/** The services of backups that are in a run, and have told the agent that they have begun to stop their units. */
+export async function findPausingBackups(
+  view: ClusterView,
+  runtimes: Runtimes,
+  dataJobs: Pick<DataJobs, 'hasPauseBegun'> | undefined,
+): Promise<ReadonlySet<string>> {
+  const pausing = new Set<string>()
+  for (const job of view.records.backup.keys())
+    if (isInRun(runtimes, job) && (await dataJobs?.hasPauseBegun(job))) pausing.add(job)
+  return pausing
+}
+
+const isInRun = (runtimes: Runtimes, job: string): boolean => runtimes.get(job)?.activeState === 'activating'
+
+export type BackupPauseInput = {
+  readonly view: ClusterView
+  readonly runtimes: Runtimes
+  readonly machine: string
+  /** The result of `findPausingBackups`, read after `runtimes`. */
+  readonly pausing: ReadonlySet<string>
+}
+
 /** The reason of a unit that its backup has stopped. systemd has its start queued, so it is neither stopped nor failed. */
-export function backupPauseOf(view: ClusterView, unit: string, runtimes: Runtimes): UnitFailureReason | undefined {
-  const { job = '', record } = backupRecordOf(view, unit) ?? {}
-  if (record?.set.mode !== 'stop' || unit === job || runtimes.get(job)?.activeState !== 'activating') return undefined
+export function backupPauseOf(
+  { view, runtimes, machine, pausing }: BackupPauseInput,
+  unit: string,
+): UnitFailureReason | undefined {
+  const { job = '' } = backupRecordOf(view, unit) ?? {}
+  if (unit === job || !isInRun(runtimes, job)) return undefined
+  // The run may end its pause before systemd's signals about the resumed unit have reached the agent.
+  const published = view.states.get(unit)?.get(machine)?.report?.reason
+  const wasPaused = published?.kind === 'paused' && published.about === job
+  if (!pausing.has(job) && !wasPaused) return undefined
   const { activeState = '', wasStopped, exit, invocationId, job: own } = runtimes.get(unit) ?? {}
   // As the queued start begins, systemd forgets how the last run has ended, an instant before the state changes.
   const isResuming = exit === undefined && invocationId !== undefined

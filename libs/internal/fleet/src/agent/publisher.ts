@@ -13,6 +13,7 @@ import type { ReadUnitHealth } from './health-monitor.ts'
 import { createLogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
 import { withMaskedLines } from './masked-ports.ts'
+import { findPausingBackups } from './pauses.ts'
 import {
   isSameState,
   type LastPublishedState,
@@ -161,8 +162,9 @@ export function createUnitStatePublisher(
     // Read the agent's state before systemd's, or a new command ID could be published with the previous job's result.
     const all = summaries()
     const runtimes = await runtimeCache.list()
+    const pausing = await findPausingBackups(view, runtimes, context.dataJobs)
     const nowMs = clock.monotonicMs()
-    const { states, undecided, launched, ends, changesAtMs } = report(view, runtimes, all, nowMs)
+    const { states, undecided, launched, ends, changesAtMs } = report(view, runtimes, all, nowMs, pausing)
     const plan = planStatePublishing({ states, undecided, launched, published, nowMs, refreshMs })
     let didFail = false
     const attempt = async (unit: string, work: () => Promise<void>): Promise<void> => {

@@ -16,7 +16,7 @@ function reasonAfter(event: UnitEvent) {
   )
   const runtime = { loadState: 'loaded', activeState: 'inactive', subState: 'dead', hash }
   const summary = summarizeUnit(nextUnitState(initialManagedUnit, event), hash)
-  const { states } = report(view, new Map([['a.service', runtime]]), new Map([['a.service', summary]]), 0)
+  const { states } = report(view, new Map([['a.service', runtime]]), new Map([['a.service', summary]]), 0, new Set())
   return states.get('a.service')?.report?.reason
 }
 

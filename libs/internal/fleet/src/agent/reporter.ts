@@ -116,6 +116,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     runtimes: ReadonlyMap<string, UnitRuntimeState>,
     summaries: ReadonlyMap<string, UnitSummary>,
     nowMs: number,
+    pausing: ReadonlySet<string>,
   ): UnitStatesReport => {
     logTails.keepOnly(runtimes)
     failed = lastFailedRuns(failed, runtimes, nowMs)
@@ -132,7 +133,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       const isLaunched = launchedHash !== undefined
       if (isLaunched && runtime !== undefined) launched.add(unit)
       const run = runtime?.activeState === 'activating' ? (failed.get(unit)?.runtime ?? runtime) : runtime
-      const pause = backupPauseOf(view, unit, runtimes)
+      const pause = backupPauseOf({ view, runtimes, machine, pausing }, unit)
       const diagnosis =
         run === undefined || pause !== undefined ? { reason: pause } : diagnosisOf(view, unit, run, summary)
       const isLoopPublished = view.states.get(unit)?.get(machine)?.report?.restartLoop !== undefined
