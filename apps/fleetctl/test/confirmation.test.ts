@@ -33,6 +33,7 @@ const asking: Readonly<Record<string, readonly string[]>> = {
   move: ['db m2'],
   // data.test.ts has a cluster with backups.
   'data backup': [],
+  'data verify': [],
   'data restore': [],
   'data cancel': [],
   adopt: ['own'],

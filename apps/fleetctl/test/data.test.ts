@@ -53,10 +53,11 @@ it('apply makes the first backup, and data list shows all data, with or without 
     "
   `)
   expect(await succeed('data list')).toMatchInlineSnapshot(`
-    "DATA		MACHINE	UNITS		BACKUP		SIZE
-    state:cache	m2	cache.service	none		-
-    state:media	m2	db.service	excluded	-
-    state:shop	m2	db.service	0 s ago		6B
+    "DATA		MACHINE	UNITS		BACKUP		SIZE	VERIFIED
+    state:cache	m2	cache.service	none		-	-
+    state:media	m2	db.service	excluded	-	-
+    state:shop	m2	db.service	0 s ago		6B	unverified
+    db.service: its backup cannot be verified, because no other machine that is up and not cordoned may run it
     "
   `)
   expect(JSON.parse(await succeed('data list --json db'))).toMatchObject([
@@ -303,7 +304,7 @@ it('a move with data has no default timeout, and its pause is no problem', async
   await until(async () => (await backup())?.transfer?.phase === 'install')
   await advance(world, 26_000)
   expect(await succeed('status')).toContain('in progress: db.service: move to m3: the units are stopped')
-  expect(await succeed('status shop/')).toMatch(/db.service: its newest backup is \d+ s old; move to m3/)
+  expect(await succeed('status shop/')).toMatch(/db.service: its newest backup is \d+ s old, and .*; move to m3/)
   faults.clear()
   await until(() => served(shop).join() === 'm3: rows 2')
 })

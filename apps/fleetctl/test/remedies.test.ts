@@ -217,6 +217,31 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       says: /db.service has missed its backups/,
       result: 'gone',
     },
+    {
+      when: 'a verification has failed',
+      async cause(faulty) {
+        await startWithBackup(faulty)
+        const { machines, client, clock } = faulty.cluster
+        for (const { backups } of machines) backups.faults.set('verify', noRoute)
+        await client.startVerification('db.service')
+        await clock.advance(8000)
+        for (const { backups } of machines) backups.faults.clear()
+      },
+      says: /db.service has a backup that m\d could not verify: no route to the repository/,
+      result: 'gone',
+    },
+    {
+      when: 'the repository was on the machine that has the data',
+      async cause(faulty) {
+        const { backups, systemd } = await startWithBackup(faulty)
+        backups.location.isLocal = true
+        systemd.elapse('fleet-backup-db.timer')
+        await faulty.cluster.clock.advance(2000)
+        backups.location.isLocal = false
+      },
+      says: /db.service has its backups only on m\d, the machine that has its data/,
+      result: 'gone',
+    },
   ],
   restore: [
     {

@@ -156,6 +156,7 @@ export const methodParameters: Readonly<Record<keyof FleetOps, Parameters>> = {
   whatIf: { question, options: optionsOf(read) },
   listData: { options: optionsOf(read) },
   backUp: { name, options: optionsOf(wait) },
+  verifyBackup: { name, options: optionsOf(wait) },
   restore: { name, options: optionsOf({ ...forced, to: name, snapshot: name }) },
   moveWithData: { name, options: optionsOf({ ...forced, to: name }) },
 }

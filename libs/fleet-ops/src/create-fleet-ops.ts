@@ -15,8 +15,9 @@ import { readKnownMachines } from './cluster/read-snapshot.ts'
 import { followRebalance, proposeRebalance } from './cluster/rebalance.ts'
 import type { OpsContext } from './context.ts'
 import { listData } from './data/list-data.ts'
-import { requireArrived, requireSaved } from './data/outcome-errors.ts'
+import { requireArrived, requireSaved, requireVerified } from './data/outcome-errors.ts'
 import { requireBackup, runBackup } from './data/run-backup.ts'
+import { runVerification } from './data/run-verification.ts'
 import { followTransfer, hasLostItsHome, timeLeftMs } from './data/transfer.ts'
 import type { RebalanceMoveOutcome } from './effects/rebalance.ts'
 import {
@@ -142,6 +143,11 @@ function createClusterMethods({ fleet, clock }: OpsContext) {
       const context = { fleet, clock, signal }
       const running = runBackup(context, await requireBackup(context, name), { timeoutMs })
       return requireSaved(await runOperation(running, onEvent))
+    },
+    async verifyBackup(name, { signal, timeoutMs, onEvent } = {}) {
+      const context = { fleet, clock, signal }
+      const running = runVerification(context, await requireBackup(context, name), { timeoutMs })
+      return requireVerified(await runOperation(running, onEvent))
     },
     restore: (name, options) => transfer({ fleet, clock }, 'restore', name, options),
     moveWithData: (name, options) => transfer({ fleet, clock }, 'move', name, options),

@@ -50,6 +50,8 @@ export type FleetOpsErrorCode =
   | 'fleet-ops/halted'
   /** A backup has failed. After `apply`, the application runs nevertheless. */
   | 'fleet-ops/backup-failed'
+  /** A backup could not be verified: its trial restore has failed, or no other machine may run the unit. */
+  | 'fleet-ops/verification-failed'
   /** A restore, or a move with data, has failed. */
   | 'fleet-ops/transfer-failed'
   /** Another client started, stopped or destroyed the unit, or replaced the update, during the wait. */

@@ -19,6 +19,7 @@ import type { InventoryMachine } from './cluster/inventory.ts'
 import type { RebalanceEvent } from './cluster/rebalance.ts'
 import type { BackupEvent } from './data/backups.ts'
 import type { DataEntry } from './data/list-data.ts'
+import type { VerificationEvent } from './data/run-verification.ts'
 import type { TransferEvent } from './data/transfer.ts'
 import type { DrainResult } from './effects/drain.ts'
 import type { RebalanceMoveOutcome } from './effects/rebalance.ts'
@@ -301,6 +302,11 @@ export type FleetOps = {
   readonly listData: (options?: ReadOptions) => Promise<readonly DataEntry[]>
   /** Backs up a unit with `Backup=` now. @throws FleetOpsError `fleet-ops/backup-failed` */
   readonly backUp: (name: string, options?: CallOptions<BackupEvent>) => Promise<BackupSnapshot>
+  /**
+   * Has another machine check the repository of a unit, and restore its newest snapshot into a scratch directory.
+   * @throws FleetOpsError `fleet-ops/verification-failed`, also if no other machine may run the unit
+   */
+  readonly verifyBackup: (name: string, options?: CallOptions<VerificationEvent>) => Promise<BackupSnapshot>
   /**
    * Starts a unit with the data of a snapshot, by default the last good one. Resolves when the unit is ready.
    * @throws FleetOpsError `fleet-ops/transfer-failed` or `fleet-ops/start-failed`

@@ -77,13 +77,16 @@ export {
   describeBackup,
   describeCopy,
   describeTransfer,
+  describeVerification,
   findActiveTransfer,
   findBackup,
   findBackupFailure,
   findFailedRestore,
+  findOnlyMachine,
   findWayWithData,
   formatBytes,
   shortSnapshotId,
+  verifiedAgeMsOf,
   withDataCommand,
 } from './data/backups.ts'
 export { findUnitsLeavingData, mayHaveHome, readHomesOn } from './data/homes.ts'
@@ -93,8 +96,10 @@ export {
   describeTransferPlan,
   renderBackupOutcome,
   renderTransferOutcome,
+  renderVerificationOutcome,
 } from './data/outcome-text.ts'
 export { requireBackup, runBackup, runFirstBackups } from './data/run-backup.ts'
+export { runVerification } from './data/run-verification.ts'
 export {
   followTransfer,
   hasLostItsHome,

@@ -40,6 +40,7 @@ const valid: Readonly<Record<keyof FleetOps, Readonly<Record<string, unknown>>>>
   whatIf: { question: { kind: 'lose', machines: ['m1'] }, options },
   listData: { options },
   backUp: { name, options },
+  verifyBackup: { name, options },
   restore: { name, options },
   moveWithData: { name, options },
 }

@@ -112,6 +112,7 @@ const inputs: { readonly [Name in RouteName]: () => readonly Input[] } = {
   requestStep: fixed({ body: { kind: 'move' } }),
   startTransfer: fixed({ body: { kind: 'move' } }),
   cancelTransfer: fixed(),
+  startVerification: fixed(),
   readLog: fixed({ query: 'lines=999999' }),
   exec: fixed({ query: `command=${encodeURIComponent(JSON.stringify(times(1500, () => 'a')))}` }),
   listUsage: () => [{}, { query: `machineIDs=${'a,'.repeat(4000)}` }],

@@ -15,9 +15,11 @@ import {
   type DataEntry,
   describeCopy,
   describeTransfer,
+  describeVerification,
   findActiveTransfer,
   findBackupFailure,
   findFailedRestore,
+  findOnlyMachine,
   formatAge,
   formatBytes,
   formatUtcMinute,
@@ -27,11 +29,14 @@ import {
   readKnownMachines,
   readMirror,
   renderBackupOutcome,
+  renderVerificationOutcome,
   requireBackup,
   requireNames,
   runBackup,
   runOperation,
+  runVerification,
   shortSnapshotId,
+  verifiedAgeMsOf,
 } from '@cluster/fleet-ops/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
@@ -58,6 +63,7 @@ const list = defineFleetSubcommand('data', {
   usage: '[--snapshots] [APPLICATION/ | UNIT]...',
   description:
     'BACKUP is the age of the last good backup, and SIZE its size: one backup covers a unit and its companions.\n' +
+    'VERIFIED is the age of the newest backup that another machine has restored as a trial.\n' +
     'Below the table are failures, moves and restores that are under way, and copies that no unit uses.',
   examples: [{ line: 'fleetctl data list --snapshots db', about: 'The IDs for "data restore --snapshot"' }],
   flags: { snapshots: booleanFlag({ help: 'List the snapshots, as of the last good backup' }), ...tableFlags },
@@ -74,12 +80,13 @@ const list = defineFleetSubcommand('data', {
       machineLabel(entry.machine, cluster.knownMachines),
       joinTruncated(entry.units, 4).replaceAll(', ', ','),
       ...backupCells(entry, nowMs),
+      verifiedCell(entry, nowMs),
     ])
     const json = entries.map(({ machine = null, application = null, backup = null, ...entry }) => ({
       ...entry,
       ...{ machine, application, backup },
     }))
-    printList(context, flags, { heading: ['DATA', 'MACHINE', 'UNITS', 'BACKUP', 'SIZE'], rows, json })
+    printList(context, flags, { heading: ['DATA', 'MACHINE', 'UNITS', 'BACKUP', 'SIZE', 'VERIFIED'], rows, json })
     const notes = flags.output === 'json' ? [] : backups.flatMap((backup) => notesOf(backup, nowMs))
     printStderr(context, ...notes.flatMap((note) => renderOutline([note], cluster.knownMachines)))
     const isExposed = entries.some(({ backup }) => backup === undefined)
@@ -95,12 +102,24 @@ function backupCells({ backup, isExcluded }: DataEntry, nowMs: number): readonly
   return [`${formatAge(nowMs - atMs)} ago`, bytes === undefined ? '-' : formatBytes(bytes)]
 }
 
+function verifiedCell({ backup, isExcluded }: DataEntry, nowMs: number): string {
+  if (backup?.latest === undefined || isExcluded) return '-'
+  const ageMs = verifiedAgeMsOf(backup, nowMs)
+  return ageMs === undefined ? 'unverified' : `${formatAge(ageMs)} ago`
+}
+
 function notesOf(backup: FleetBackup, nowMs: number): readonly string[] {
   const { unit, copies } = backup
-  const failure = findBackupFailure(backup)
+  const [failure, only, verification] = [
+    findBackupFailure(backup),
+    findOnlyMachine(backup),
+    describeVerification(backup),
+  ]
   const transfer = findActiveTransfer(backup) ?? findFailedRestore(backup) ?? recentFailure(backup)
   return [
     ...(failure ? [`the last backup has failed: ${failure.text}`] : []),
+    ...(only ? [`its backups are only on ${only}, the machine that has its data`] : []),
+    ...(verification ? [verification] : []),
     ...(transfer ? [describeTransfer(transfer)] : []),
     ...copies.map((copy) => describeCopy(copy, nowMs)),
   ].map((note) => `${unit}: ${note}`)
@@ -163,6 +182,47 @@ const backup = defineFleetSubcommand('data', {
       return flags.output === 'json' ? exitCodes.done : printDone(context, ...lines)
     } catch (error) {
       return printAbortedWait(context, `a backup of ${unit} that has begun continues; see "fleetctl data list"`, error)
+    }
+  },
+})
+
+const verify = defineFleetSubcommand('data', {
+  name: 'verify',
+  summary: 'Prove that the newest backup of a unit can be restored',
+  usage: 'UNIT',
+  description:
+    'Another machine that may run the unit checks the repository, restores the newest snapshot into a scratch\n' +
+    'directory, and deletes that. No unit stops. The cluster does the same after the first backup, and then weekly.\n' +
+    'Exits with 0 when the snapshot is verified. The verification continues after Ctrl-C.',
+  examples: [{ line: 'fleetctl data verify db', about: 'Before you rely on the backup' }],
+  flags: { ...confirmationFlags, output: textOrJsonFlag, timeout: timeoutFlag(0) },
+  argsMax: 1,
+  ...ofOneUnit,
+  run: async (context, { args: [typed], flags }) => {
+    if (typed === undefined) return printUsage(context, 'Name a unit', 'data verify db.service')
+    const [found, machines] = await Promise.all([findOrRefuse(context, typed), readKnownMachines(context)])
+    const { unit } = found
+    const ended = await confirm(context, flags, {
+      effects: [`Restores the newest backup of ${unit} into a scratch directory on another machine`],
+      question: `Verify the backup of ${unit}?`,
+      isHarmless: true,
+      json: { unit },
+    })
+    if (ended !== undefined) return ended
+    const progress = startProgress(context.io, context.clock)
+    try {
+      const running = runVerification(context, found, { timeoutMs: timeoutMsOf(flags) })
+      const outcome = await runOperation(running, (event) =>
+        progress.show(renderOutline([`${unit}: ${describeVerification(event)}`], machines).join('')),
+      ).finally(progress.clear)
+      const lines = renderOutline(renderVerificationOutcome(outcome), machines)
+      const { kind, ...details } = outcome
+      if (flags.output === 'json')
+        printJson(context.io, { outcome: kind, snapshot: null, machine: null, atMs: null, failure: null, ...details })
+      if (kind !== 'verified') return printErrorLines(context, ...lines)
+      return flags.output === 'json' ? exitCodes.done : printDone(context, ...lines)
+    } catch (error) {
+      return printAbortedWait(context, `the verification of ${unit} continues; see "fleetctl data list"`, error)
     }
   },
 })
@@ -250,5 +310,5 @@ export const command: CommandGroup<CommandContext> = {
     { line: 'fleetctl data restore db', about: 'Bring a unit with Backup= back from its last backup' },
     { line: 'fleetctl move db m3 --with-data', about: 'Move it without losing anything' },
   ],
-  subcommands: [list, backup, restore, cancel],
+  subcommands: [list, backup, verify, restore, cancel],
 }

@@ -93,7 +93,7 @@ function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
     `${pluralize(machines.size, 'machine')}${engine === undefined ? '' : `; ${machineLabel(engine, machines)} places units`}`,
     store && storeLine(store),
     expiry && `${pluralize(certificates.length, 'certificate')}: valid until ${expiry} or longer`,
-    backupAt && `last backup: ${formatUtcMinute(backupAt)}`,
+    backupAt && `store backup: ${formatUtcMinute(backupAt)}`,
     unitsLine(status.unitsByState),
     applicationsLine(status),
     work.length > 0 ? labelled(`in progress: ${joinTruncated(work, shownPerKindMax)}`) : undefined,

@@ -32,6 +32,8 @@ const command = (...words: readonly (string | undefined)[]): string => ['fleetct
 
 export const backupCommand = (unit: string): string => command('data backup', shellQuoted(unit))
 
+export const verifyCommand = (unit: string): string => command('data verify', shellQuoted(unit))
+
 export const restoreCommand = (unit: string, machine?: string, snapshot?: Snapshot): string =>
   command('data restore', shellQuoted(unit), machine, snapshot && `--snapshot ${shortSnapshotId(snapshot)}`)
 
@@ -67,7 +69,7 @@ export function findWayWithData(backup: FleetBackup | undefined, isHomeUp: boole
   if (isHomeUp)
     return { kind: 'with-data', text: 'move it with its data', command: withDataCommand(backup.unit, machine) } as const
   const snapshot = snapshotToRestore(backup)
-  if (snapshot === undefined) return undefined
+  if (snapshot === undefined || findOnlyMachine(backup) !== undefined) return undefined
   const text = `restore its backup of ${formatUtcMinute(snapshot.atMs)}`
   return { kind: 'restore', text, command: restoreCommandFor(backup, machine) } as const
 }
@@ -84,11 +86,46 @@ export function describeSnapshot(snapshot: Snapshot, nowMs: number): string {
   return `snapshot ${shortSnapshotId(snapshot)} (${formatAge(nowMs - snapshot.atMs)} old${size})`
 }
 
-/** `its newest backup is 3 h old`, or that there is none. */
-export const describeNewestCopy = (backup: FleetBackup, nowMs: number): string =>
-  backup.latest === undefined
-    ? 'it has no backup yet'
-    : `its newest backup is ${formatAge(nowMs - backup.latest.atMs)} old`
+/** The age of the data in the newest verified snapshot, in milliseconds; `undefined` if the set is unverified. */
+export const verifiedAgeMsOf = ({ verified }: FleetBackup, nowMs: number): number | undefined =>
+  verified && Math.max(0, Math.floor(nowMs - verified.snapshot.atMs))
+
+/** The clause that follows the age of the newest backup: `the newest verified one is 2 d old`, or `it is unverified`. */
+export const describeVerifiedAge = (ageMs: number | undefined): string =>
+  ageMs === undefined ? 'it is unverified' : `the newest verified one is ${formatAge(ageMs)} old`
+
+/** The home of a set, if the repository is on it too. */
+export const findOnlyMachine = ({ repositoryHost }: FleetBackup): string | undefined =>
+  repositoryHost?.isHome ? repositoryHost.machine : undefined
+
+/** Why the last verification has failed. */
+export const findVerificationFailure = ({ verification }: FleetBackup): BackupFailure | undefined =>
+  verification?.state === 'failed' ? verification.failure : undefined
+
+/** The state of a set's latest verification; `undefined` if it has succeeded, or none has begun. */
+export function describeVerification({ verification }: Pick<FleetBackup, 'verification'>): string | undefined {
+  switch (verification?.state) {
+    case 'waiting':
+      return 'its verification waits for a move, a restore or another verification to end'
+    case 'no-machine':
+      return 'its backup cannot be verified, because no other machine that is up and not cordoned may run it'
+    case 'running':
+      return `its backup is being verified on ${verification.machine}`
+    case 'failed':
+      return `its verification on ${verification.machine} has failed: ${verification.failure?.text}`
+    case 'done':
+    case undefined:
+      return undefined
+  }
+}
+
+/** `its newest backup is 3 h old, and the newest verified one is 2 d old`, or that there is none. */
+export function describeNewestCopy(backup: FleetBackup, nowMs: number): string {
+  if (backup.latest === undefined) return 'it has no backup yet'
+  const [age, only] = [formatAge(nowMs - backup.latest.atMs), findOnlyMachine(backup)]
+  const verified = describeVerifiedAge(verifiedAgeMsOf(backup, nowMs))
+  return `its newest backup is ${age} old${only === undefined ? '' : `, only on ${only}`}, and ${verified}`
+}
 
 const phaseTexts: Readonly<Record<DataTransfer['phase'], string>> = {
   live: 'copying the data while the units run',

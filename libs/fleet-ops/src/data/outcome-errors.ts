@@ -2,7 +2,8 @@
 import type { FleetBackup } from '@cluster/fleet-api'
 import { type ErrorDetails, FleetOpsError, type FleetOpsErrorCode, unitFailureDetails } from '../errors.ts'
 import type { BackupOutcome } from './backups.ts'
-import { renderBackupOutcome, renderTransferOutcome } from './outcome-text.ts'
+import { renderBackupOutcome, renderTransferOutcome, renderVerificationOutcome } from './outcome-text.ts'
+import type { VerificationOutcome } from './run-verification.ts'
 import type { TransferOutcome } from './transfer.ts'
 
 /** The last line of an outcome is its remedy. */
@@ -15,6 +16,14 @@ export function requireSaved(outcome: BackupOutcome, details?: ErrorDetails): No
   const code = outcome.kind === 'failed' ? 'fleet-ops/backup-failed' : 'fleet-ops/timeout'
   const reason = outcome.kind === 'failed' ? outcome.failure : undefined
   throw outcomeError(code, renderBackupOutcome(outcome), { ...details, unit: outcome.unit, reason })
+}
+
+/** The snapshot of a verification that has succeeded. @throws FleetOpsError */
+export function requireVerified(outcome: VerificationOutcome): NonNullable<FleetBackup['latest']> {
+  if (outcome.kind === 'verified') return outcome.snapshot
+  const code = outcome.kind === 'timeout' ? 'fleet-ops/timeout' : 'fleet-ops/verification-failed'
+  const reason = outcome.kind === 'failed' ? outcome.failure : undefined
+  throw outcomeError(code, renderVerificationOutcome(outcome), { unit: outcome.unit, reason })
 }
 
 const transferCodes = {

@@ -14,8 +14,10 @@ import {
   restoreRetryText,
   shortSnapshotId,
   snapshotToRetry,
+  verifyCommand,
   withDataCommand,
 } from './backups.ts'
+import type { VerificationOutcome } from './run-verification.ts'
 import type { TransferOutcome } from './transfer.ts'
 
 /** One sentence, then details and the next command. */
@@ -79,6 +81,29 @@ export function renderBackupOutcome(outcome: BackupOutcome): Lines {
     }
     case 'timeout':
       return [`the backup of ${unit} has not finished in time; it continues`, 'see: fleetctl data list']
+  }
+}
+
+export function renderVerificationOutcome(outcome: VerificationOutcome): Lines {
+  const { unit } = outcome
+  switch (outcome.kind) {
+    case 'verified':
+      return [
+        `the backup of ${unit} is verified`,
+        `${outcome.machine} has checked the repository, and restored ${describeSnapshot(outcome.snapshot, outcome.atMs)} as a trial`,
+      ]
+    case 'failed': {
+      const { failure, machine } = outcome
+      const heading = `the verification of ${unit} has failed${machine === undefined ? '' : ` on ${machine}`}`
+      return [`${heading}: ${failure.text}`, ...retryLines(failure, verifyCommand(unit))]
+    }
+    case 'no-machine':
+      return [
+        `the backup of ${unit} cannot be verified: no other machine that is up and not cordoned may run the unit`,
+        'it is verified as soon as there is one; see: fleetctl list-machines',
+      ]
+    case 'timeout':
+      return [`the verification of ${unit} has not finished in time; it continues`, 'see: fleetctl data list']
   }
 }
 

@@ -1,6 +1,6 @@
-/** Reports backups that fail or are late, and tells a pause for a backup or a transfer from an outage. Pure. */
+/** Reports backups that fail, are late or cannot be restored, and tells a pause for a backup or a transfer from an outage. Pure. */
 import { type FleetBackup, statusMeanings } from '@cluster/fleet-api'
-import { isBackupUnit } from '@cluster/rollout'
+import { isBackupUnit, localRepositoryHint } from '@cluster/rollout'
 import {
   backupCommand,
   describeNewestCopy,
@@ -8,8 +8,11 @@ import {
   findActiveTransfer,
   findBackupFailure,
   findFailedRestore,
+  findOnlyMachine,
+  findVerificationFailure,
   restoreCommandFor,
   restoreRetryText,
+  verifyCommand,
 } from '../data/backups.ts'
 import { shellQuoted } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
@@ -132,9 +135,26 @@ export function backupProblem(
   }
   const timer = job.replace(/service$/, 'timer')
   const isStopped = (unit: string): boolean => ['loaded', 'inactive'].includes(healthOf(unit)?.kind ?? '')
-  if (nowMs < lateAtMs || (isStopped(timer) && isStopped(about))) return undefined
+  if (nowMs < lateAtMs || (isStopped(timer) && isStopped(about))) return unprovenBackupProblem(backup, age)
   const remedy = { text: 'to make one now', command: backupCommand(about) }
   const reasons = isStopped(timer) ? [`${timer} is stopped; "fleetctl apply" starts it again`] : []
   const summary = `has missed its backups (Backup=${backup.schedule}): ${age}`
   return { code: 'backup-late', about, ...subjectText('data-backup', about, summary, remedy, ...reasons) }
+}
+
+/** The problem of a set whose backups succeed, but may not bring the data back. Being unverified alone is none. */
+function unprovenBackupProblem(backup: FleetBackup, age: string): ClusterProblem | undefined {
+  const { unit: about, application, verification } = backup
+  const [only, failure] = [findOnlyMachine(backup), findVerificationFailure(backup)]
+  if (only !== undefined) {
+    const summary = `has its backups only on ${only}, the machine that has its data`
+    const remedy = { text: 'when the repository is elsewhere', command: backupCommand(about) }
+    const text = subjectText('data-backup', about, summary, remedy, localRepositoryHint(application))
+    return { code: 'backup-local', about, ...text }
+  }
+  if (failure === undefined) return undefined
+  const summary = `has a backup that ${verification?.machine} could not verify: ${failure.text}`
+  const remedy = { text: 'to try again', command: verifyCommand(about) }
+  const text = subjectText('data-backup', about, summary, remedy, age, ...(failure.hint ? [failure.hint] : []))
+  return { code: 'verification-failed', about, failure, ...text }
 }

@@ -3,6 +3,7 @@
 import { canAcknowledge, type FleetKnownMachine, isQuorumUnknown } from '@cluster/fleet-api'
 import type { Meter } from '@cluster/prelude'
 import { groupBy } from '@cluster/prelude'
+import { verifiedAgeMsOf } from '../data/backups.ts'
 import type { ClusterStatus } from './assess.ts'
 import { problemKinds } from './problem.ts'
 
@@ -58,6 +59,15 @@ export function recordHealthMetrics(meter: Meter, status: ClusterStatus, nowMs: 
   if (ages.length > 0) {
     const help = "Age of the last good backup of an application's data; of several sets, the oldest"
     setAll('fleet_data_backup_age_seconds', help, 'application', Object.fromEntries(ages))
+  }
+  const verifiedAges = [...groupBy(status.backups, ({ application }) => application)].map(([application, sets]) => {
+    const ageMs = Math.max(...sets.map((set) => verifiedAgeMsOf(set, nowMs) ?? Number.POSITIVE_INFINITY))
+    return [application, Math.floor(ageMs / 1000)] as const
+  })
+  if (verifiedAges.length > 0) {
+    const help =
+      "Age of the newest verified copy of an application's data; of several sets, the oldest; +Inf if unverified"
+    setAll('fleet_data_verified_age_seconds', help, 'application', Object.fromEntries(verifiedAges))
   }
   if (certificates.length === 0) return
   meter

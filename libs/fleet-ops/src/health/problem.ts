@@ -128,13 +128,13 @@ export type Finding =
   | ApplicationFinding
   | UnitFinding
   | JobFinding
-  | About<'backup-failed' | 'restore-failed', { failure: BackupFailure | undefined }>
+  | About<'backup-failed' | 'restore-failed' | 'verification-failed', { failure: BackupFailure | undefined }>
   | About<'member-stale', { url: string }>
   | General<
       'second-cluster',
       { addresses: readonly string[]; cause: 'restore' | 'recover' | 'image'; isLater: boolean }
     >
-  | About<'backup-late'>
+  | About<'backup-late' | 'backup-local'>
   | About<'apart-from-data', { dataOn: readonly string[] }>
 
 /** What follows from a finding. The texts name machines by their full ID, which printers replace by a label. */

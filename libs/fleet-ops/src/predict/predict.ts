@@ -5,6 +5,7 @@ import { explain, type Machine, type Planner } from '@cluster/scheduler'
 import { matchesMetadata } from '@cluster/scheduler/internal'
 import { readAtMostOne } from '@cluster/unit-file/internal'
 import { findRunningJobs } from '../cluster/running-jobs.ts'
+import { verifiedAgeMsOf } from '../data/backups.ts'
 import { groupPlacementReasons, listPlacementReasons } from '../explain/machine-reasons.ts'
 import { describeLocalData, findUnitsWithData } from '../explain/unit-data.ts'
 import { createUnitSourceLookup } from '../files/unit-source.ts'
@@ -94,8 +95,11 @@ function dataEffects(cluster: ClusterMirror, { lost = [] }: WhatIfScenario): rea
   const units = [...deriveOnce(cluster, findUnitsWithData).values()].flatMap((found) => {
     if (found.kind !== 'sticky' || !lost.includes(found.home)) return []
     const { unit, owner, home: machine, backup } = found
-    const backupAgeMs = backup?.latest && Math.max(0, Math.floor(cluster.nowMs - backup.latest.atMs))
-    return unit === (backup?.unit ?? owner) ? { unit, machine, backupAgeMs } : []
+    if (unit !== (backup?.unit ?? owner)) return []
+    const repositoryOn = lost.find((id) => id === backup?.repositoryHost?.machine)
+    const left = repositoryOn === undefined ? backup : undefined
+    const backupAgeMs = left?.latest && Math.max(0, Math.floor(cluster.nowMs - left.latest.atMs))
+    return { unit, machine, backupAgeMs, verifiedAgeMs: left && verifiedAgeMsOf(left, cluster.nowMs), repositoryOn }
   })
   units.sort((one, other) => (other.backupAgeMs ?? Number.MAX_VALUE) - (one.backupAgeMs ?? Number.MAX_VALUE))
   return units.length === 0 ? [] : [{ kind: 'data-lost', units }]

@@ -1,4 +1,5 @@
 /** The sentences about a prediction that fleetctl and the console share. They name machines by their full ID. */
+import { describeVerifiedAge } from '../data/backups.ts'
 import { formatAge } from '../format-age.ts'
 import { joinTruncated, pluralize } from '../text.ts'
 import type { PredictedEffect, Prediction } from './prediction.ts'
@@ -50,11 +51,11 @@ export function describeEffect(effect: PredictedEffect): Remark {
         : info(`${running}. The change waits for its end.`)
     }
     case 'data-lost': {
-      const copies = effect.units.map(({ unit, backupAgeMs }) =>
-        backupAgeMs === undefined
-          ? `${unit} has no backup`
-          : `the newest backup of ${unit} is ${formatAge(backupAgeMs)} old`,
-      )
+      const copies = effect.units.map(({ unit, backupAgeMs, verifiedAgeMs, repositoryOn }) => {
+        if (repositoryOn !== undefined) return `${unit} has no backup left (its repository is only on ${repositoryOn})`
+        if (backupAgeMs === undefined) return `${unit} has no backup`
+        return `the newest backup of ${unit} is ${formatAge(backupAgeMs)} old (${describeVerifiedAge(verifiedAgeMs)})`
+      })
       return warning(`If the disk is lost too: ${joinTruncated(copies, 8)}.`)
     }
     case 'leader-lost':

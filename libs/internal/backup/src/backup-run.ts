@@ -7,6 +7,7 @@ import { filesOf, readJson, writeJson } from './job-files.ts'
 import { waitForStep, waitUntilResumed, waitUntilStarted, waitUntilStoppable, whilePaused } from './pause.ts'
 import type { LocalPlace } from './places.ts'
 import type { DataContext } from './ports.ts'
+import { locateRepository } from './repository-host.ts'
 import { discardAbandonedStaging } from './restore.ts'
 import {
   choosePlaces,
@@ -42,6 +43,7 @@ export async function runBackup(given: Omit<DataContext, 'set'>): Promise<Backup
     const readConfirmedAtMs = () => (readOrders(given) ?? orders).confirmedAtMs
     const context = { ...given, set: orders.set, readConfirmedAtMs }
     const earlier = await openRepository(context, orders)
+    const repository = await locateRepository(context)
     const { snapshot, partial, skipped } = await save(context, earlier, wantPause)
     say(`Saved snapshot ${snapshot.id.slice(0, 8)}, of ${snapshot.bytes} bytes.`)
     // The new snapshot counts for its day, as it does in the next run's listing.
@@ -49,7 +51,12 @@ export async function runBackup(given: Omit<DataContext, 'set'>): Promise<Backup
     const own: StoredSnapshot = { id: snapshot.id, time: localTime(snapshot.atMs), paths: [], tags }
     const expired = expiredSnapshots([own, ...earlier], context.set.keep, clock.nowMs())
     const kept = earlier.filter((each) => isComplete(each) && !expired.includes(each)).map(toSnapshot)
-    const result = finish({ snapshot, skipped, snapshots: [snapshot, ...kept].slice(0, listedSnapshotsMax) })
+    const result = finish({
+      snapshot,
+      skipped,
+      repository,
+      snapshots: [snapshot, ...kept].slice(0, listedSnapshotsMax),
+    })
     await cleanUp(
       context,
       [...expired, ...(partial ? [partial] : [])].map(({ id }) => id),

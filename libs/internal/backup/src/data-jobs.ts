@@ -47,14 +47,22 @@ export function createDataJobs(program: readonly string[], root = '') {
   }
 }
 
+/** A verification can write only to a /var/tmp that systemd deletes with the unit, and it yields to the machine's units. */
+const verificationProperties = [
+  ...['PrivateTmp=yes', 'ProtectSystem=strict', 'ProtectHome=read-only'],
+  ...['CPUWeight=20', 'IOWeight=20', 'IOSchedulingClass=best-effort', 'IOSchedulingPriority=7'],
+  ...['MemoryMax=50%', 'OOMScoreAdjust=1000'],
+]
+
 async function runTask(program: readonly string[], job: string, task: DataTask, signal: AbortSignal) {
   const unit = `fleet-data-${shortNameOf(job)}.service`
   await runCommand(['systemctl', 'stop', '--', unit])
   signal.throwIfAborted()
+  const isVerification = task.action === 'verify'
   const options = [
     `--unit=${unit}`,
-    `--description=Transfer of the data of ${task.set.unit}`,
-    '--property=KillMode=mixed',
+    `--description=${isVerification ? 'Verification of the backup' : 'Transfer of the data'} of ${task.set.unit}`,
+    ...['KillMode=mixed', ...(isVerification ? verificationProperties : [])].map((each) => `--property=${each}`),
   ]
   const child = spawn('systemd-run', [
     '--quiet',

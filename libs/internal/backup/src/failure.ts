@@ -36,6 +36,14 @@ export const noSpace = ({ hostName }: RepositoryAccess, text: string): DataFailu
     hint: 'make room there, or name another machine',
   })
 
+/** The failure for a repository with missing or corrupt data. */
+export const damaged = ({ set }: RepositoryAccess, text: string): DataFailureError =>
+  new DataFailureError({
+    kind: 'damaged',
+    text: text.slice(0, 600),
+    hint: `keep the data of ${set.application} where it is, and repair the repository: see "A damaged repository" in docs/backups.md`,
+  })
+
 /** Whether restic says that a disk or a quota is used up. OpenSSH's sftp has no code for that, and fails the write. */
 export const saysFull = (message: string): boolean =>
   /no space left|quota exceeded|insufficient storage|cap[ _]exceeded|storage ?full|storageQuotaExceeded/i.test(

@@ -21,6 +21,8 @@ export type RepositoryCall = RepositoryAccess & {
   readonly signal: AbortSignal
   /** Prints a line for the operator. */
   readonly say: (line: string) => void
+  /** A cache to use instead of the machine's own. */
+  readonly cacheDirectory?: string
 }
 
 /** What every part of one run of `fleet-data` works with. */
@@ -44,6 +46,12 @@ export type Repository = {
   readonly measure: (call: RepositoryCall, id: string, paths: readonly string[]) => Promise<Map<string, PlaceSize>>
   /** Writes `path` of a snapshot to `target` + `path`. Throws `no-space` if that fills the disk. */
   readonly restore: (call: RepositoryCall, id: string, path: string, target: string) => Promise<void>
+  /** Checks the structure of the whole repository, without a lock. Throws `damaged`. */
+  readonly check: (call: RepositoryCall) => Promise<void>
+  /** The names of the repository's index and snapshot files. One of them goes whenever data is deleted. */
+  readonly listMetadata: (call: RepositoryCall) => Promise<readonly string[]>
+  /** The value of `RESTIC_REPOSITORY`. */
+  readonly address: (call: RepositoryCall) => string
   /** Deletes snapshots, and with `prune` their data. It waits `waitMs` for a lock. */
   readonly forget: (
     call: RepositoryCall,
@@ -142,6 +150,12 @@ export type Host = {
   readonly mounts: () => readonly Mount[]
   /** The free space of the file system of a directory. */
   readonly freeBytes: (directory: string) => number
+  /** The size of that file system. */
+  readonly totalBytes: (directory: string) => number
+  /** The IP addresses of this machine. */
+  readonly addresses: () => readonly string[]
+  /** The IP addresses of a host name; none if it cannot be resolved. */
+  readonly resolve: (hostName: string) => Promise<readonly string[]>
   /** Writes all dirty pages of the file systems of these paths to their disks. */
   readonly flush: (paths: readonly string[], signal: AbortSignal) => Promise<void>
 }

@@ -93,9 +93,9 @@ async function findTargets(context: DataContext, notes: RestoreNotes): Promise<r
 const nearestExisting = (path: string): string => (existsSync(path) ? path : nearestExisting(dirname(path)))
 
 /** restic writes the holes of sparse files, and each file ends in a block of its own. */
-const spaceFor = ({ bytes, entries }: PlaceSize): number => bytes + entries * 4096
+export const spaceFor = ({ bytes, entries }: PlaceSize): number => bytes + entries * 4096
 const reservedBytes = 16 * 1024 * 1024
-const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 1024 / 1024)} MiB`
+export const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 1024 / 1024)} MiB`
 
 /** Finds out whether this machine can restore the snapshot, and gives it with its size. Adds to `notes`. */
 export async function checkRestore(

@@ -1,4 +1,4 @@
-/** One task of a move or a restore. */
+/** A verification, or one task of a move or a restore. */
 import type { DataTask, DataTaskResult } from '@cluster/rollout'
 import * as v from 'valibot'
 import { DataFailureError } from './failure.ts'
@@ -8,6 +8,7 @@ import { checkRestore, installSnapshot, stageSnapshot } from './restore.ts'
 import { choosePlaces, listSnapshots, markChanged, savePartial, savePass, withoutRejected } from './save.ts'
 import { isComplete, parentFor, type StoredSnapshot } from './snapshots.ts'
 import { volumeStorageSchema } from './storage.ts'
+import { verifySnapshot } from './verify.ts'
 
 const notesSchema = v.object({
   transfer: v.string(),
@@ -21,6 +22,7 @@ type Notes = Omit<v.InferOutput<typeof notesSchema>, 'paths'> & { paths?: readon
 
 /** Carries out a task. The units are down during `final` and `install`, so those call restic only for the data itself. */
 export async function runTask(context: DataContext, task: DataTask): Promise<DataTaskResult> {
+  if (task.action === 'verify') return verifySnapshot(context, task.snapshot).then(() => ({ snapshot: task.snapshot }))
   const path = filesOf(context).notes
   const stored = v.safeParse(notesSchema, readJson(path))
   const isOurs = stored.success && stored.output.transfer === task.id
@@ -30,7 +32,11 @@ export async function runTask(context: DataContext, task: DataTask): Promise<Dat
   return result
 }
 
-async function carryOut(context: DataContext, task: DataTask, notes: Notes): Promise<DataTaskResult> {
+async function carryOut(
+  context: DataContext,
+  task: Exclude<DataTask, { action: 'verify' }>,
+  notes: Notes,
+): Promise<DataTaskResult> {
   switch (task.action) {
     case 'live': {
       const earlier = await listSnapshots(context)

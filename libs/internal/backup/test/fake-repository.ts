@@ -14,7 +14,7 @@ import {
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { isPathWithin } from '@cluster/prelude'
-import { classifyResticError, DataFailureError } from '../src/failure.ts'
+import { classifyResticError, DataFailureError, damaged } from '../src/failure.ts'
 import type { Repository, RepositoryCall, SaveRequest } from '../src/ports.ts'
 import type { StoredSnapshot } from '../src/snapshots.ts'
 
@@ -45,6 +45,8 @@ export type FakeRepository = ReturnType<typeof createFakeRepository>
 export function createFakeRepository() {
   const state = {
     exists: false,
+    address: 's3:https://s3.example.org/backups',
+    isDamaged: false,
     snapshots: [] as FakeSnapshot[],
     /** A full or locked repository can still be read. */
     fault: undefined as Exclude<keyof typeof errorLines, 'no-repository'> | undefined,
@@ -106,6 +108,15 @@ export function createFakeRepository() {
       await open('restore', call)
       writeNodes(nodesOf(call, id, path), target)
     },
+    async check(call) {
+      await open('check', call)
+      if (state.isDamaged) throw damaged(call, 'restic check has found errors: pack 1a2b3c4d: does not exist')
+    },
+    async listMetadata(call) {
+      await open('listMetadata', call)
+      return state.snapshots.map(({ id }) => id)
+    },
+    address: () => state.address,
     async forget(call, ids) {
       await open('forget', call)
       state.snapshots = state.snapshots.filter(({ id }) => !ids.includes(id))

@@ -65,7 +65,7 @@ export function createWorld(changes: Partial<BackupSet> = {}) {
         if (!name.endsWith('/')) writeFileSync(path(name), text)
       }
     }
-    write({ '/var/lib/': '', ...files })
+    write({ '/var/lib/': '', '/var/tmp/': '', ...files })
     const units = createFakeUnits(time)
     const disk = { mounts: [{ path: root, type: 'ext4' }] as Mount[], freeBytes: 2 ** 40 }
     const volumes = new Map<string, VolumeStorage>()
@@ -80,7 +80,12 @@ export function createWorld(changes: Partial<BackupSet> = {}) {
       repository: repository.port,
       units: units.port,
       volumes: { inspect: async ({ name }) => volumes.get(name), create: async ({ name }) => void addVolume(name) },
-      host: { root, mounts: () => disk.mounts, freeBytes: () => disk.freeBytes, flush: async () => undefined },
+      host: {
+        ...{ root, mounts: () => disk.mounts, freeBytes: () => disk.freeBytes, flush: async () => undefined },
+        totalBytes: () => 2 ** 40,
+        addresses: () => ['10.0.0.1'],
+        resolve: async (name) => ({ localhost: ['::1'], 's3.example.org': ['192.0.2.1'] })[name] ?? [name],
+      },
     }
     const said: string[] = []
     const jobs = createDataJobs([], root)

@@ -1,4 +1,4 @@
-/** The routes of `fleetctl move --with-data` and `fleetctl data restore`. `GET homes` shows backups and transfers. */
+/** The routes of `fleetctl move --with-data` and `fleetctl data`. `GET homes` shows backups and transfers. */
 import * as v from 'valibot'
 import { route } from './route.ts'
 import { backup, machineIdSchema } from './schema.ts'
@@ -32,6 +32,12 @@ export const dataRoutes = {
     summary: 'Move a unit with its data, or restore its data from a backup',
     body: transferRequest,
     timeoutMs: 60_000,
+    reply: backup,
+    outcomes: { 404: 'no-such-unit' },
+  }),
+  /** The reply has the request. Each later `verification` with this or a higher ID has begun after it. */
+  startVerification: route('PUT', '/fleet/v1/units/{name}/verification', 'manage', {
+    summary: 'Have another machine check the repository of a unit, and restore its newest snapshot as a trial',
     reply: backup,
     outcomes: { 404: 'no-such-unit' },
   }),

@@ -57,7 +57,9 @@ const transferKind = v.picklist(['move', 'restore'])
 const transferFacts = [
   fact(['nothing-to-restore'], {}),
   fact(['deletes-backup-password', 'transfer-while-destroying'], { application: text }),
-  fact(['no-backup', 'no-transfer', 'data-arrived', 'no-way-back', 'all-data-excluded'], { unit: text }),
+  fact(['no-backup', 'no-snapshot-yet', 'no-transfer', 'data-arrived', 'no-way-back', 'all-data-excluded'], {
+    unit: text,
+  }),
   fact(['data-incomplete', 'home-down', 'unit-gone'], { unit: text }),
   fact(['already-there'], { unit: text, machine: text }),
   fact(['transfer-under-way'], { unit: text, transfer: transferKind }),

@@ -8,10 +8,13 @@ import {
   dataCopySchema,
   dataFailureSchema,
   instanceFailureSchema,
+  repositoryHostSchema,
   snapshotSchema,
   stepCauseSchema,
   stepWaitSchema,
   transferPhases,
+  verificationStates,
+  verifiedSchema,
   waitSchema,
 } from '@cluster/rollout'
 import type { Explanation, PlacementVerdict } from '@cluster/scheduler'
@@ -531,6 +534,27 @@ export const backup = wireObject({
     v.array(snapshotSchema),
   ),
   lastRun: v.optional(v.object({ endedAtMs: v.number(), failure: v.optional(dataFailureSchema) })),
+  verified: withOpenApiDescription(
+    'The newest snapshot that another machine has restored, with that machine and the time; absent if there is none',
+    v.optional(verifiedSchema),
+  ),
+  verification: withOpenApiDescription(
+    'The latest one. waiting: for a transfer, or for a free machine. no-machine: no other machine may run the units',
+    v.optional(
+      v.object({
+        id: v.string(),
+        state: v.picklist(verificationStates),
+        sinceMs: v.number(),
+        machine: v.optional(v.string()),
+        snapshot: v.optional(snapshotSchema),
+        failure: v.optional(dataFailureSchema),
+      }),
+    ),
+  ),
+  repositoryHost: withOpenApiDescription(
+    'The machine that has the repository, as of the last good backup; absent if it is outside the cluster',
+    v.optional(repositoryHostSchema),
+  ),
   lateAtMs: withOpenApiDescription('When the next good backup is a whole period late', v.optional(v.number())),
   copies: withOpenApiDescription(
     'Copies on machines that no unit uses, and that nothing deletes',

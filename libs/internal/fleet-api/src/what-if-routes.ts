@@ -84,10 +84,18 @@ const effect = v.variant('kind', [
   v.object({ kind: v.picklist(['global-starts', 'global-stops']), unit: v.string(), machines: stringArray }),
   /** A oneshot that is running now, and that the change would stop. Unless `isEnded`, the change waits for the run's end. */
   v.object({ kind: v.literal('job'), unit: v.string(), machine: v.string(), isEnded: v.boolean() }),
-  /** Sticky units whose home is lost, each with the age of its last good backup, if it has one. */
+  /** Sticky units whose home is lost, with the ages of the copies that would be left. `repositoryOn` is lost too. */
   v.object({
     kind: v.literal('data-lost'),
-    units: v.array(v.object({ unit: v.string(), machine: v.string(), backupAgeMs: v.optional(v.number()) })),
+    units: v.array(
+      v.object({
+        unit: v.string(),
+        machine: v.string(),
+        backupAgeMs: v.optional(v.number()),
+        verifiedAgeMs: v.optional(v.number()),
+        repositoryOn: v.optional(v.string()),
+      }),
+    ),
   }),
   v.object({ kind: v.literal('leader-lost'), machine: v.string() }),
   /** The leader runs another version than the fleetd that answers, and may decide differently. */

@@ -11,7 +11,7 @@ import {
   type Logger,
   type Meter,
 } from '@cluster/prelude'
-import type { Transfer } from '@cluster/rollout'
+import type { Transfer, Verification } from '@cluster/rollout'
 import { describeStepCause, type RebootEvent, type Step } from '@cluster/rollout'
 import { describeTaskReason, type EngineTask } from '@cluster/scheduler'
 import type { MachineTask } from '@cluster/scheduler/internal'
@@ -179,6 +179,10 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     transferPhase(unit: string, { kind, phase, from, to, failure }: Transfer): void {
       if (failure === undefined) log.info('data transfer has entered a phase', { unit, kind, phase, from, to })
       else log.warn('data transfer has failed', { unit, kind, from, to, code: failure.kind, error: failure.text })
+    },
+    verificationState(unit: string, { state, machine, failure }: Verification): void {
+      if (state !== 'failed') log.info('backup verification has entered a state', { unit, state, machine })
+      else log.warn('backup verification has failed', { unit, machine, code: failure?.kind, error: failure?.text })
     },
     engineTaskConflicted(task: EngineTask): void {
       taskFailures.add({ type: task.kind })

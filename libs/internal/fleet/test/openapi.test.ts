@@ -109,6 +109,7 @@ const requests: readonly Ask[] = [
   ['GET', '/fleet/v1/events'],
   ['PUT', '/fleet/v1/units/{name}/step-request', 'a.service', { kind: 'restart' }],
   ['PUT', '/fleet/v1/units/{name}/transfer', 'a.service', { kind: 'move' }],
+  ['PUT', '/fleet/v1/units/{name}/verification', 'a.service'],
   ['DELETE', '/fleet/v1/units/{name}/transfer', 'a.service'],
   ['GET', '/fleet/v1/steps'],
   ['GET', '/fleet/v1/homes'],

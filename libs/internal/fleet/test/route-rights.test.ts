@@ -49,7 +49,7 @@ function mayNaively(roles: readonly string[], route: string, name: string, isNew
     if (kind === 'agent') return isOfMachine(route) && name === scope
     // The scope is checked for each unit that is affected: see application-api.test.ts.
     if (/\/(apps|blobs)\//.test(route)) return /\/(scale|promotion)$/.test(route) ? runs : submits
-    if (!route.includes('/units/') || route.endsWith('/transfer')) return manages
+    if (!route.includes('/units/') || /\/(?:transfer|verification)$/.test(route)) return manages
     return (
       (isNewContent || isExec ? submits : runs) &&
       new RegExp(`^${scope.replaceAll('.', '\\.').replaceAll('*', '.*')}$`).test(name)

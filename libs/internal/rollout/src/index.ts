@@ -67,9 +67,14 @@ export {
   isPausedOn,
   isTransferring,
   knowsRepository,
+  repositoryHostSchema,
+  runningVerificationOf,
   type Transfer,
   taskMachineOf,
   transferPhases,
+  type Verification,
+  verificationStates,
+  verifiedSchema,
 } from './data/backup-record.ts'
 export {
   type BackedUpPlace,
@@ -100,6 +105,13 @@ export {
   transferDeadlineMs,
   withFailedTransfer,
 } from './data/plan-backup.ts'
+export {
+  localRepositoryHint,
+  planVerification,
+  type VerificationObservation,
+  verificationDueAtMs,
+  withVerificationRequest,
+} from './data/plan-verification.ts'
 export { isEligibleMachine } from './eligibility.ts'
 export {
   describeRevisionCause,

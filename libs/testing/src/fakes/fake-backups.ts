@@ -10,6 +10,7 @@ import type {
   DataTaskResult,
   Snapshot,
 } from '@cluster/rollout'
+import { listedSnapshotsMax } from '@cluster/rollout'
 import { dataName } from '@cluster/unit-file/internal'
 import type { FakeSystemd } from './fake-systemd.ts'
 
@@ -34,6 +35,10 @@ export type FakeBackups = {
   readonly wantedPauses: Set<string>
   /** The services whose present run has begun to stop the units. */
   readonly begunPauses: Set<string>
+  /** The snapshots that this machine has restored for a verification, each with the time of that, oldest first. */
+  readonly verified: readonly Pick<Snapshot, 'id' | 'atMs'>[]
+  /** What a backup on this machine reports about the place of the repository. */
+  readonly location: { isLocal: boolean; addresses: string[] }
   /** The tasks that run now. */
   readonly tasks: ReadonlySet<DataTask>
   /** Ends the present run of a backup's service with a snapshot or a failure. For a `FakeHost` that runs the service. */
@@ -58,6 +63,8 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
   const wantedPauses = new Set<string>()
   const begunPauses = new Set<string>()
   const tasks = new Set<DataTask>()
+  const verified: Pick<Snapshot, 'id' | 'atMs'>[] = []
+  const location: FakeBackups['location'] = { isLocal: false, addresses: [] }
   /** The IDs of the transfers whose data is in place. */
   const installed = new Set<string>()
   const namesOf = (set: BackupSet): readonly string[] => set.places.map(({ place }) => dataName(place))
@@ -83,6 +90,7 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
       ({ id, isComplete }) => id.startsWith(wanted) && (isComplete || action === 'check'),
     )
     if (found === undefined) return { failure: { kind: 'no-snapshot', text: 'the repository has no such snapshot' } }
+    if (action === 'verify') verified.push({ id: found.id, atMs: clock.nowMs() })
     if (action !== 'install') return { snapshot: shown(found) }
     if (!installed.has(task.id)) for (const [name, content] of found.places) disk.set(name, content)
     installed.add(task.id)
@@ -118,9 +126,10 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
     return {
       endedAtMs,
       snapshot,
+      repository: { ...location },
       snapshots: snapshotsOf(set)
         .filter(({ isComplete }) => isComplete)
-        .slice(0, 10)
+        .slice(0, listedSnapshotsMax)
         .map(shown),
     }
   }
@@ -153,5 +162,18 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
     orders.clear()
     results.clear()
   }
-  return { disk, repository, faults, orders, wantedPauses, begunPauses, tasks, finishRun, reboot, jobs }
+  return {
+    disk,
+    repository,
+    faults,
+    orders,
+    wantedPauses,
+    begunPauses,
+    verified,
+    location,
+    tasks,
+    finishRun,
+    reboot,
+    jobs,
+  }
 }

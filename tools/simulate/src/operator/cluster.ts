@@ -121,6 +121,7 @@ export function createCluster(
       systemd,
       zoneText,
       files: daemon.files,
+      verified: daemon.backups.verified,
       daemon,
       isCut: false,
       outage: undefined,

@@ -49,6 +49,7 @@ export function drawBackupRound(words: Vocabulary, others: Others): readonly str
     [7, () => disturbed(move, 'live', 'check', 'final', 'final', 'install', 'install')],
     [1, () => disturbed(`fleetctl drain --yes --with-data ${home}`, 'final', 'install')],
     [4, () => disturbed(restore(pick('', to)), 'stage', 'install', 'install')],
+    [2, () => disturbed(`fleetctl data verify ${unit}`, 'verify')],
     [2, () => [maybe(0.4, breakRestic(pick(...resticActions))), `fleetctl data backup ${unit} ${maybe(0.5, '&')}`]],
     [
       3,

@@ -113,6 +113,7 @@ export const drawnCommands: Readonly<Record<string, Drawn>> = {
   brake: [1, (w) => w.maybe(0.8, 'release')],
   'machine label': [6, (w) => `--yes ${w.maybe(0.1, '--dry-run')} ${anyMachine(w)} ${label(w)}`],
   'machine forget': [1, anyMachine],
+  'data verify': [1, (w) => w.savedUnit(), 'application'],
   'data backup': [1, (w) => w.savedUnit(), 'application'],
   'data restore': [1, (w) => `--yes ${w.savedUnit()} ${w.maybe(0.5, w.hostName())}`, 'application'],
   'data cancel': [1, (w) => w.savedUnit(), 'application'],

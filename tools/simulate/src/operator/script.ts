@@ -16,7 +16,7 @@ export const writeFates = ['lost', 'kept', 'late'] as const
 export type WriteFate = (typeof writeFates)[number]
 
 /** What restic does: a scheduled backup, or a task of a move or a restore. */
-export const resticActions = ['backup', 'live', 'check', 'stage', 'final', 'install'] as const
+export const resticActions = ['backup', 'live', 'check', 'stage', 'final', 'install', 'verify'] as const
 export type ResticAction = (typeof resticActions)[number]
 
 /** The password of the repository. A broken restic has it in its message. */

@@ -40,12 +40,17 @@ export function checkBackupCommand(observation: Observation, command: Command): 
     report('data', 'password-deleted', `${line} deletes the password of the backups`)
   if (name === 'data backup' && !hasFaultSince(observation, startMs) && !snapshots.some(({ atMs }) => atMs >= startMs))
     report('agreement', 'backup-not-done', `${line} has succeeded without a new snapshot`)
+  if (name === 'data verify' && !isVerifiedSince(observation, startMs))
+    report('agreement', 'verification-not-done', `${line} has succeeded, but no machine has restored a snapshot since`)
   if (name !== 'data restore' || hasFaultSince(observation, startMs)) return
   const own = processes.filter((each) => each.data !== undefined && namesExactly(command, each.unit))
   const isRestored = own.some((each) => each.startMs >= startMs && hasChosenData(observation, command, each))
   if (!isRestored && own.some(({ endMs }) => endMs === undefined))
     report('agreement', 'restore-not-done', `${line} has succeeded, but the unit runs on other data`)
 }
+
+const isVerifiedSince = ({ machines }: Observation, sinceMs: number): boolean =>
+  machines.some(({ verified }) => verified.some(({ atMs }) => atMs >= sinceMs))
 
 /** Whether the command names an application that has been applied with `restic.env`, which nothing has removed since. */
 function hasBackupPassword(observation: Observation, destroy: Command): boolean {
@@ -67,6 +72,9 @@ export async function checkDataList(observation: Observation): Promise<void> {
       report('data', 'password-shown', 'data list has the password of the backups')
     if (backup?.latest && !snapshots.some(({ id, isComplete }) => id === backup.latest?.id && isComplete))
       report('agreement', 'data-list-snapshot', `the last backup of ${name} is no complete snapshot`)
+    const { snapshot, machine: verifier } = backup?.verified ?? {}
+    if (snapshot && !findMachine(observation, verifier)?.verified.some(({ id }) => id === snapshot.id))
+      report('agreement', 'verified-unobserved', `${name} counts as verified, but that machine has not restored it`)
     for (const each of isTransferring(entry) ? [] : processes.filter(isServing)) {
       const machine = findMachine(observation, each.machine)
       const isSteady = isConnected(observation, machine) && nowMs() - lastChangeMs(each) > detectionMs

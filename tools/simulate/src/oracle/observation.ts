@@ -48,6 +48,7 @@ export type ObservedMachine = {
   readonly address: string
   readonly systemd: Pick<FakeSystemd, 'runtimeOf' | 'textOf' | 'crash'>
   readonly files: TestMachine['files']
+  readonly verified: TestMachine['backups']['verified']
   readonly zoneText: () => string | undefined
   readonly isCut: boolean
   readonly outage: Exclude<MachineFault, 'cut' | 'repair'> | undefined

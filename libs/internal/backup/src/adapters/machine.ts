@@ -1,5 +1,7 @@
 /** The ports of a real machine. */
+import { lookup } from 'node:dns/promises'
 import { readFileSync, statfsSync } from 'node:fs'
+import { networkInterfaces } from 'node:os'
 import { trustedClient } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import type { DataPorts, Host, Volumes } from '../ports.ts'
@@ -31,6 +33,12 @@ const host: Host = {
     const { bavail, bsize } = statfsSync(directory)
     return bavail * bsize
   },
+  totalBytes(directory) {
+    const { blocks, bsize } = statfsSync(directory)
+    return blocks * bsize
+  },
+  addresses: () => Object.values(networkInterfaces()).flatMap((each = []) => each.map(({ address }) => address)),
+  resolve: async (name) => (await lookup(name, { all: true }).catch(() => [])).map(({ address }) => address),
   async flush(paths, signal) {
     if (paths.length > 0) await runOrThrow(['sync', '--file-system', '--', ...paths], signal)
   },

@@ -8,6 +8,7 @@ import { parseResticEnvironment } from '../environment-file.ts'
 import {
   classifyResticError,
   DataFailureError,
+  damaged,
   noSpace,
   type RepositoryAccess,
   saysFull,
@@ -23,6 +24,18 @@ export const resticRepository: Repository = {
   save,
   measure,
   restore,
+  check,
+  async listMetadata(call) {
+    const listed = [
+      await restic(call, ['list', '--no-lock', 'snapshots']),
+      await restic(call, ['list', '--no-lock', 'index']),
+    ]
+    return listed.join('\n').match(/^[\da-f]{64}$/gm) ?? []
+  },
+  address(call) {
+    const { RESTIC_REPOSITORY: address, RESTIC_REPOSITORY_FILE: file = '' } = readResticEnvironment(call)
+    return address || readFileSync(file, 'utf8').trim()
+  },
   async forget(call, ids, { prune, waitMs }) {
     const result = await runLocking(call, ['forget', '--quiet', ...(prune ? ['--prune'] : []), ...ids], waitMs)
     if (result.code !== 0) throw resticError(call, result)
@@ -83,6 +96,7 @@ async function runRestic(context: RepositoryCall, words: readonly string[], opti
     ...(mounts ? ['unshare', '--mount', '--propagation=slave', 'sh', '-c', mountScript, 'sh'] : []),
     ...(mounts ? [...mounts.flatMap(({ from = '', to }) => [from, to]), '--'] : []),
     'restic',
+    ...(context.cacheDirectory === undefined ? [] : [`--cache-dir=${context.cacheDirectory}`]),
     ...words,
   ]
   const giveUp = new AbortController()
@@ -194,6 +208,16 @@ async function save(context: RepositoryCall, { sources, excludes, tags, parent, 
   const paths = result.errors.flatMap((line) => parseLine(fileErrorSchema, line)?.item ?? [])
   const isAll = paths.length > 0 && paths.length === result.errors.filter((line) => line.startsWith('{')).length
   return { ...saved, unread: { paths, isAll } }
+}
+
+/** `check` would take the exclusive lock, and so fail every backup meanwhile. The caller gives it a new cache. */
+async function check(context: RepositoryCall): Promise<void> {
+  const result = await runRestic(context, ['check', '--no-lock', '--with-cache', '--quiet'])
+  if (result.code === 0) return
+  const error = resticError(context, result)
+  if (error.failure.kind !== 'failed' && !result.errors.some((line) => line.includes('contains errors'))) throw error
+  const said = result.errors.filter((line) => line.trim() !== '' && !line.includes('retrying after'))
+  throw damaged(context, `restic check has found errors: ${said.slice(0, 2).join(' ').replace(/\s+/g, ' ')}`)
 }
 
 async function restore(context: RepositoryCall, id: string, path: string, target: string): Promise<void> {

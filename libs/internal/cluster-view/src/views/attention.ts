@@ -44,7 +44,7 @@ export const problemTraits: Readonly<Record<ProblemKind, readonly [Category, Ton
   data: ['unit', 'waiting', 'have left data behind'],
   job: ['unit', 'failed', 'have not finished their last run'],
   restore: ['unit', 'failed', 'wait for a restore that has failed'],
-  'data-backup': ['unit', 'waiting', 'lack a recent backup'],
+  'data-backup': ['unit', 'waiting', 'lack a good backup'],
   failed: ['unit', 'failed', 'fail'],
   restarting: ['unit', 'failed', 'keep restarting'],
   'not-ready': ['unit', 'waiting', 'are not ready'],

@@ -3,10 +3,12 @@ import type { FleetUnit, UnitStatusKind } from '@cluster/fleet-api'
 import {
   compareNames,
   describeTransfer,
+  describeVerification,
   findActiveTransfer,
   findBackup,
   findBackupFailure,
   findFailedRestore,
+  findOnlyMachine,
   findSimilarUnitNames,
   formatAge,
   groupBy,
@@ -14,6 +16,7 @@ import {
   listTimers,
   shellQuoted,
   storedUnitSource,
+  verifiedAgeMsOf,
 } from '@cluster/fleet-ops/internal'
 import {
   expandFleetSpecifiers,
@@ -244,6 +247,12 @@ function factsOf(cluster: Cluster, unit: FleetUnit, status: ShownUnit | undefine
   const partner = names[isTimer ? 1 : 0]
   const backup = findBackup(cluster.details.homes, unit.name)
   const transfer = findActiveTransfer(backup) ?? findFailedRestore(backup)
+  const [verifiedAgeMs, only] = backup ? [verifiedAgeMsOf(backup, nowMs), findOnlyMachine(backup)] : []
+  const verified = [
+    verifiedAgeMs === undefined ? 'unverified' : `${formatAge(verifiedAgeMs)} old`,
+    only && `the backups are only on ${only}`,
+    backup && describeVerification(backup),
+  ]
   const facts: readonly (Fact | false)[] = [
     timer?.nextMs !== undefined && { term: 'Next run', text: `in ${formatAge(timer.nextMs - nowMs)}` },
     lastMs !== undefined && {
@@ -253,6 +262,10 @@ function factsOf(cluster: Cluster, unit: FleetUnit, status: ShownUnit | undefine
     backup !== undefined && {
       term: 'Last backup',
       text: `${backup.latest ? `${formatAge(nowMs - backup.latest.atMs)} ago` : 'none yet'}${findBackupFailure(backup) ? '; the last attempt has failed' : ''}`,
+    },
+    backup?.latest !== undefined && {
+      term: 'Verified copy',
+      text: cluster.withLabels(verified.filter(Boolean).join('; ')),
     },
     transfer !== undefined && { term: 'Data', text: cluster.withLabels(describeTransfer(transfer)) },
     health !== undefined && { term: 'Health check', text: health.status },

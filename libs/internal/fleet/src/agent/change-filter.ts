@@ -24,7 +24,8 @@ export function affectsMachine({ units, keys, resync }: RegistryChange, input: C
     if (!keyWakesWatcher(key, 'agent')) return false
     // A unit file may reach the registry after the units that refer to its hash; only then can they be read.
     if (key.kind === 'unit-text') return [...units].some(isOurs) || isOwnMachineText(key.hash)
-    if (key.kind === 'backup') return [key.unit, ...(view.records.backup.get(key.unit)?.set.units ?? [])].some(isOurs)
+    // A machine without any unit of the set may hold its secret for a task, and must delete that when the task is over.
+    if (key.kind === 'backup') return true
     if (key.kind === 'machine-text') return key.machine === ownId
     if ('unit' in key) return isOurs(key.unit)
     return !('machine' in key) || key.machine === ownId

@@ -1,6 +1,6 @@
 /**
- * The agent's part in backups: it tells the service of each backup what to save, runs this machine's tasks of moves and
- * restores, and reports the results to the leader. See docs/decisions/043-backups.md.
+ * The agent's part in backups: it tells the service of each backup what to save, runs this machine's tasks of moves,
+ * restores and verifications, and reports the results to the leader. See docs/decisions/043-backups.md.
  */
 import { isKvError } from '@cluster/kv'
 import { createTrigger, describeError } from '@cluster/prelude'
@@ -17,6 +17,7 @@ import {
   isBackupUnit,
   isTransferring,
   knowsRepository,
+  runningVerificationOf,
   type Transfer,
   taskMachineOf,
   taskResultSchema,
@@ -41,6 +42,7 @@ type Tracked = {
   /** The result of the service's last run, and the state of the service when it was read. */
   run?: { readonly state: string; readonly result: BackupResult | undefined } | undefined
   task?: Task | undefined
+  verification?: Omit<Task, 'phase'> | undefined
   /** The invocations of the units when the final pass of this transfer began. */
   stopped?: { readonly id: string; readonly invocations: readonly string[] } | undefined
   reported?: { readonly text: string; readonly atMs: number } | undefined
@@ -55,6 +57,8 @@ const creationTurnMs = 20_000
 const secretRetryMs = 1000
 /** A run tells of its pause through a file, which is read this often while the run may need a step. */
 const pausePollMs = 500
+/** A run writes its result before it deletes old snapshots, which may take long. */
+const resultPollMs = 5000
 const idleMs = 3_600_000
 
 export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealth) {
@@ -89,12 +93,11 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     }
   }
 
-  async function runTask(job: string, record: BackupRecord, transfer: Transfer, signal: AbortSignal) {
-    const { sha256 } = transfer.secret
+  async function runTask(job: string, task: DataTask, { sha256 }: Transfer['secret'], signal: AbortSignal) {
     try {
       if (dataJobs === undefined) return failed('this fleetd cannot run restic', 'run its units with systemd')
       await installSecret(sha256, signal)
-      const result = v.parse(taskResultSchema, await dataJobs.run(job, taskOf(record, transfer), signal))
+      const result = v.parse(taskResultSchema, await dataJobs.run(job, task, signal))
       return await masked(job, result, sha256)
     } catch (error) {
       return await masked(job, failed(describeError(error).join(': ')), sha256)
@@ -125,12 +128,44 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       const task: Task = { id, phase, stop: new AbortController() }
       state.task = task
       if (phase === 'final') state.stopped = { id, invocations }
-      void runTask(job, record, transfer, task.stop.signal).then((result) => {
+      void runTask(job, taskOf(record, transfer), transfer.secret, task.stop.signal).then((result) => {
         task.result = result
         trigger.notify()
       })
     }
     return state.task?.result && { id, phase, result: state.task.result }
+  }
+
+  /** Starts the verification that this machine has now, and stops any other. Returns its result. */
+  function updateVerification(
+    job: string,
+    state: Tracked,
+    record: BackupRecord | undefined,
+  ): DataReport['verification'] {
+    const running = runningVerificationOf(record)
+    const own = running?.machine === here.machine && !isTransferring(record?.transfer) ? running : undefined
+    if (state.verification?.id !== own?.id) {
+      state.verification?.stop.abort()
+      state.verification = undefined
+    }
+    if (record === undefined || own === undefined) return undefined
+    const { id, snapshot, secret } = own
+    if (state.verification === undefined) {
+      const begun: Omit<Task, 'phase'> = { id, stop: new AbortController() }
+      state.verification = begun
+      const task = {
+        id,
+        set: record.set,
+        environmentFile: environmentFileOf(secret),
+        action: 'verify',
+        snapshot,
+      } as const
+      void runTask(job, task, secret, begun.stop.signal).then((result) => {
+        begun.result = result
+        trigger.notify()
+      })
+    }
+    return state.verification.result && { id, result: state.verification.result }
   }
 
   /** Keeps the orders of a service that is placed here. Returns the result of its last run, if the record lacks it. */
@@ -150,7 +185,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     const runtime = runtimes.get(job)
     if (record === undefined || runtime === undefined) return undefined
     const now = `${runtime.invocationId} ${runtime.activeState}`
-    if (state.run?.state !== now) {
+    if (state.run?.state !== now || runtime.activeState === 'activating') {
       const found = v.safeParse(backupResultSchema, await dataJobs?.readResult(job))
       state.run = { state: now, result: found.success ? await masked(job, found.output) : undefined }
     }
@@ -175,23 +210,25 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     if (view === undefined) return tracked.size === 0 ? idleMs : 1000
     if (view.records.backup.size + tracked.size === 0) return idleMs
     const runtimes = await runtimeCache.list()
-    let isPolling = false
+    let [isPolling, isBackingUp] = [false, false]
     for (const job of new Set([...view.records.backup.keys(), ...tracked.keys()])) {
       const record = view.records.backup.get(job)
       // An earlier fleetd may have left orders, and a result that must not outlive the service.
       const state: Tracked = tracked.get(job) ?? { orders: runtimes.has(job) ? '' : undefined }
       tracked.set(job, state)
+      const verification = updateVerification(job, state, record)
       const task = updateTask(job, state, view, runtimes)
       const isHere = view.units.get(job)?.machine === here.machine
       const run = await updateService(job, state, isHere ? record : undefined, runtimes)
       const { activeState, invocationId } = runtimes.get(job) ?? {}
       const mayAsk = isHere && record !== undefined && asksForStep(record) && activeState === 'activating'
       isPolling ||= mayAsk
+      isBackingUp ||= isHere && activeState === 'activating'
       const pause = mayAsk && (await dataJobs?.isPauseWanted(job)) ? invocationId : undefined
-      await publish(job, state, { run, pause, task }, signal)
-      if (!isHere && !isTransferring(record?.transfer)) tracked.delete(job)
+      await publish(job, state, { run, pause, task, verification }, signal)
+      if (!isHere && !isTransferring(record?.transfer) && state.verification === undefined) tracked.delete(job)
     }
-    if (isPolling) return pausePollMs
+    if (isPolling || isBackingUp) return isPolling ? pausePollMs : resultPollMs
     return [...tracked.values()].some(({ reported }) => reported !== undefined) ? reportAgainMs : idleMs
   }
 
@@ -200,7 +237,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     notify: (): void => void (tracked.size > 0 && trigger.notify()),
     async run(signal: AbortSignal): Promise<void> {
       await runReconcileLoop({ trigger, round, onFailure: events.publishFailed, random }, signal)
-      for (const { task } of tracked.values()) task?.stop.abort()
+      for (const { task, verification } of tracked.values()) for (const each of [task, verification]) each?.stop.abort()
     },
   }
 }
@@ -235,8 +272,11 @@ export function ordersOf(
   return { set, mayCreateRepository, createAfterMs: turn * creationTurnMs, starting }
 }
 
+const environmentFileOf = ({ sha256 }: Transfer['secret']): string =>
+  `${secretSetsDirectory}/${sha256}/${backupSecretName}`
+
 function taskOf({ set }: BackupRecord, { id, phase, snapshot, wanted, secret }: Transfer): DataTask {
-  const common = { id, set, environmentFile: `${secretSetsDirectory}/${secret.sha256}/${backupSecretName}` }
+  const common = { id, set, environmentFile: environmentFileOf(secret) }
   if (phase === 'live') return { ...common, action: phase }
   const isOfSnapshot = phase === 'check' || phase === 'final' || phase === 'install'
   return isOfSnapshot && snapshot ? { ...common, action: phase, snapshot } : { ...common, action: 'stage', wanted }

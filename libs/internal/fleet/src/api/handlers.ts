@@ -43,7 +43,7 @@ import { createLoginCode, createSession, deleteSession, getClusterInfo } from '.
 import { getUnitState, listStates } from './states.ts'
 import { listHomes, listSteps, requestStep } from './steps.ts'
 import { getStoreStatus, removeStoreMember } from './store.ts'
-import { cancelTransfer, startTransfer } from './transfers.ts'
+import { cancelTransfer, startTransfer, startVerification } from './transfers.ts'
 import { deleteUnit, getUnit, listUnits } from './units.ts'
 import { listUsage } from './usage.ts'
 import { watchCluster } from './watch.ts'
@@ -95,6 +95,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   listHomes,
   startTransfer,
   cancelTransfer,
+  startVerification,
   planRebalance,
   startRebalance,
   cancelRebalance,

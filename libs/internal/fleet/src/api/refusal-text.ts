@@ -93,6 +93,8 @@ function describe(refusal: RefusalFact, nameOf: MachineNamer): RefusalText {
         text: `${refusal.unit} has no backup, and its data can only travel through one`,
         hint: 'add Backup=daily to [X-Fleet], and apply',
       }
+    case 'no-snapshot-yet':
+      return { text: `${refusal.unit} has no backup yet`, hint: `make one: fleetctl data backup ${refusal.unit}` }
     case 'no-transfer':
       return { text: `no move or restore of ${refusal.unit} is under way`, hint: 'see: fleetctl data list' }
     case 'data-arrived':

@@ -1,4 +1,4 @@
-/** The routes of moves with data and of restores, an extension of fleet's API. They store a transfer; the leader does the rest. */
+/** The routes of moves with data, restores and verifications, an extension of fleet's API. They store a request; the leader does the rest. */
 import type { FleetBackup, RefusalFact, RouteInput, Routes } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
 import {
@@ -10,13 +10,15 @@ import {
   type Proposal,
   revisionInstances,
   type Transfer,
+  type Verification,
   wantedRevision,
   withFailedTransfer,
+  withVerificationRequest,
 } from '@cluster/rollout'
 import type { Policy } from '@cluster/scheduler'
-import { dataName, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
+import { dataName } from '@cluster/unit-file/internal'
 import { nextCalendarTime } from '@cluster/unit-manager'
-import { backupSetOf, findTransferRival, homeOfSet } from '../leader/backups/backup-queries.ts'
+import { backupSetOf, findTransferRival, homeOfSet, secretOf } from '../leader/backups/backup-queries.ts'
 import { backupRecordOf, isBackupJob, type NamedBackupRecord } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
@@ -69,6 +71,15 @@ export const cancelTransfer: RouteHandler<'cancelTransfer'> = (context, call) =>
   })
 }
 
+export const startVerification: RouteHandler<'startVerification'> = (context, call) => {
+  call.noteChange('data verify')
+  return changeRecord(context, call, false, async (_view, { record }) =>
+    record.latest === undefined
+      ? refuse({ kind: 'no-snapshot-yet', unit: record.set.unit })
+      : ok(withVerificationRequest(record, Math.floor(context.nowMs()))),
+  )
+}
+
 async function changeRecord(
   { registry, readView }: ApiContext,
   { name, signal }: { readonly name: string; readonly signal: AbortSignal },
@@ -89,12 +100,6 @@ async function changeRecord(
     if (isStored) return toBackup(found.job, after.value)
   }
   return errorReply(409, `the backups of ${name} have just changed; try again`)
-}
-
-function secretOf(text: string): Transfer['secret'] | undefined {
-  const { secretSet: sha256, secrets, secretOnly: only } = readFleetSettings('', readOptionsOrEmpty(text))
-  const version = secrets[0]?.version
-  return sha256 === undefined || version === undefined ? undefined : { sha256, version, only }
 }
 
 const keepsUnitsStopped = ({ transfer }: BackupRecord): boolean =>
@@ -203,7 +208,8 @@ export async function planInitialRestores(
 }
 
 /** The API form of a record. */
-export function toBackup(job: string, { set, sinceMs, latest, lastRun, copies, transfer }: BackupRecord): FleetBackup {
+export function toBackup(job: string, record: BackupRecord): FleetBackup {
+  const { set, sinceMs, latest, lastRun, copies, transfer, verification, verified, repositoryHost } = record
   const { unit, application, units, schedule, mode } = set
   const skipped = lastRun?.skipped ?? []
   const dueAtMs = nextCalendarTime(schedule, Math.max(latest?.atMs ?? 0, sinceMs))
@@ -216,7 +222,10 @@ export function toBackup(job: string, { set, sinceMs, latest, lastRun, copies, t
     lateAtMs: dueAtMs && nextCalendarTime(schedule, dueAtMs),
     copies,
     transfer: transfer && toTransfer(transfer),
+    ...{ verified, repositoryHost, verification: verification && toVerification(verification) },
   }
 }
 
 const toTransfer = ({ secret, wanted, isForced, isInitial, ...shown }: Transfer) => shown
+
+const toVerification = ({ secret, unfit, ...shown }: Verification) => shown

@@ -24,6 +24,9 @@ export const transferPhases = [
   'failed',
 ] as const
 
+/** The `SecretSet=` of the backup's service, with the version and `--only` of its secret. */
+const secretSchema = v.object({ sha256: v.string(), version: v.number(), only: names })
+
 const transferSchema = v.object({
   id: v.string(),
   kind: v.picklist(['move', 'restore']),
@@ -38,8 +41,8 @@ const transferSchema = v.object({
   wanted: v.optional(v.string()),
   /** The snapshot of the last task. */
   snapshot: v.optional(snapshotSchema),
-  /** The `SecretSet=` of the backup's service, which the leader grants to `to`, with the version and `--only` of its secret. */
-  secret: v.object({ sha256: v.string(), version: v.number(), only: names }),
+  /** The leader grants it to `to`. */
+  secret: secretSchema,
   isForced: flag,
   /** The home has no usable data, so the units stay stopped until a restore is done, also after a failure. */
   keepsStopped: flag,
@@ -52,6 +55,33 @@ const transferSchema = v.object({
 
 /** A move with data, or a restore. */
 export type Transfer = Stored<typeof transferSchema>
+
+/** `waiting`: for the end of a transfer, or for a machine that is free. `no-machine`: only the home may run the units. */
+export const verificationStates = ['waiting', 'no-machine', 'running', 'done', 'failed'] as const
+
+const verificationSchema = v.object({
+  /** A number that rises with each request, and with each start on a machine. */
+  id: v.string(),
+  state: v.picklist(verificationStates),
+  /** When the state began, in milliseconds since the Unix epoch. */
+  sinceMs: v.number(),
+  /** These three are set when it starts. The leader grants the secret to the machine only while it runs. */
+  machine: v.optional(v.string()),
+  snapshot: v.optional(snapshotSchema),
+  secret: v.optional(secretSchema),
+  /** The machines that have failed for a reason of their own, such as a lack of space. */
+  unfit: v.optional(names),
+  failure: v.optional(dataFailureSchema),
+})
+
+/** A check of the repository and a trial restore of the newest snapshot, on another machine than the home. */
+export type Verification = Stored<typeof verificationSchema>
+
+/** A snapshot that `machine` has restored, at `atMs`. */
+export const verifiedSchema = v.object({ snapshot: snapshotSchema, machine: v.string(), atMs: v.number() })
+
+/** The machine of the cluster that has the repository, and whether that is the set's home. */
+export const repositoryHostSchema = v.object({ machine: v.string(), isHome: v.boolean() })
 
 export const dataCopySchema = v.object({
   /** `left-behind`: the places on a former home. `before-restore`: the data that a restore has replaced, in `paths`. */
@@ -80,6 +110,12 @@ export const backupRecordSchema = v.object({
   admittedPause: v.optional(v.string()),
   copies: v.array(dataCopySchema),
   transfer: v.optional(transferSchema),
+  /** The latest one. */
+  verification: v.optional(verificationSchema),
+  /** The newest verified snapshot that the repository still has. */
+  verified: v.optional(verifiedSchema),
+  /** As of the last good backup. Absent if the repository is outside the cluster. */
+  repositoryHost: v.optional(repositoryHostSchema),
 })
 
 /** The stored state of one backup set, under the name of the backup's service. */
@@ -90,6 +126,7 @@ export const dataReportSchema = v.object({
   /** The invocation of the backup's service that wants to stop the units, or has stopped them. */
   pause: v.optional(v.pipe(v.string(), v.maxLength(64))),
   task: v.optional(v.object({ id: v.string(), phase: v.picklist(transferPhases), result: taskResultSchema })),
+  verification: v.optional(v.object({ id: v.string(), result: taskResultSchema })),
 })
 
 /** The results that an agent has for a record, and that the leader has yet to store in it. */
@@ -114,6 +151,19 @@ export function isPausedOn(transfer: Transfer | undefined, machine: string): boo
 export function taskMachineOf({ phase, from, to }: Transfer): string | undefined {
   if (phase === 'live' || phase === 'final') return from
   return phase === 'check' || phase === 'stage' || phase === 'install' ? to : undefined
+}
+
+/** A verification that a machine is carrying out. */
+export type RunningVerification = Verification & {
+  readonly [Field in 'machine' | 'snapshot' | 'secret']: NonNullable<Verification[Field]>
+}
+
+/** The verification of a record, while it runs. */
+export function runningVerificationOf(record: BackupRecord | undefined): RunningVerification | undefined {
+  const { verification } = record ?? {}
+  if (verification?.state !== 'running') return undefined
+  const { machine, snapshot, secret } = verification
+  return machine && snapshot && secret ? { ...verification, machine, snapshot, secret } : undefined
 }
 
 /** Why no backup, move or restore begins while an application is being destroyed. */

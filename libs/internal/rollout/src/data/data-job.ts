@@ -29,6 +29,12 @@ const failureKinds = [
   'wrong-password',
   'no-repository',
   'unreachable',
+  /** restic has made no progress for minutes: the repository accepts connections, and does not answer. */
+  'stalled',
+  /** `restic check` has found errors, or a snapshot cannot be restored. */
+  'damaged',
+  /** Only the home can open the repository. */
+  'local-repository',
   'repository-full',
   'locked',
   'no-snapshot',
@@ -38,6 +44,8 @@ const failureKinds = [
   /** A place is of a kind that cannot be read or replaced, such as a volume on a block device. */
   'place-unsupported',
   'unreadable-files',
+  /** A symbolic link in a place leads to data that no place covers. */
+  'link-out',
   'no-space',
   'pause-limit',
   /** A unit with data has not been ready for an hour, so it is not stopped. */
@@ -73,6 +81,8 @@ export const backupResultSchema = v.object({
   snapshots: v.optional(v.pipe(v.array(snapshotSchema), v.maxLength(listedSnapshotsMax))),
   /** The names of the places that were left out because they are on a network file system or in memory. */
   skipped: v.optional(texts),
+  /** After a good backup: whether the repository is on the machine that has made it, and else the addresses of its host. */
+  repository: v.optional(v.object({ isLocal: v.boolean(), addresses: texts })),
 })
 
 /** The result of one run of a backup's service. */
@@ -93,9 +103,9 @@ export type BackupOrders = {
   readonly confirmedAtMs?: number | undefined
 }
 
-/** One part of a transfer on one machine. A task may be stopped at any moment, and may be run again. */
+/** A verification, or one part of a transfer, on one machine. A task may be stopped at any moment, and may be run again. */
 export type DataTask = {
-  /** The ID of the transfer. */
+  /** The ID of the transfer or of the verification. */
   readonly id: string
   readonly set: BackupSet
   /** The path of the secret `restic.env` on this machine. */
@@ -111,6 +121,8 @@ export type DataTask = {
   | { readonly action: 'stage'; readonly wanted?: string | undefined }
   /** Stages the snapshot unless that is done, and puts it in each place while the units are stopped. */
   | { readonly action: 'install'; readonly snapshot: Snapshot }
+  /** Checks the repository, and restores the snapshot into a scratch directory. It takes no lock, and touches no place. */
+  | { readonly action: 'verify'; readonly snapshot: Snapshot }
 )
 
 export const taskResultSchema = v.object({

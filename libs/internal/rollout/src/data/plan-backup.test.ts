@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
 import type { BackupRecord, Transfer } from './backup-record.ts'
+import type { Snapshot } from './data-job.ts'
 import { type BackupObservation, planBackupRecord } from './plan-backup.ts'
 
 const recordWith = (transfer: Partial<Transfer>): BackupRecord => ({
@@ -19,6 +20,15 @@ const initial = recordWith({ isInitial: true, keepsStopped: true })
 const atHome = recordWith({ phase: 'install', from: 'm1', to: 'm1' })
 const elsewhere = recordWith({ phase: 'install', from: 'm1', to: 'm2' })
 const hourMs = 3_600_000
+const nothingSeen: BackupObservation = {
+  ...{ set: undefined, hasUnits: false, machine: undefined, home: undefined, applicationState: undefined, nowMs: 0 },
+  hasRepository: false,
+  report: () => undefined,
+  isLost: () => false,
+  isAdmitted: () => true,
+  objection: () => undefined,
+  hasArrived: () => false,
+}
 
 it.each([
   ['apply --restore', 'is kept', undefined, 1000, initial],
@@ -33,15 +43,23 @@ it.each([
 ] as const)(
   'without units, the record of %s %s if its application is %s after %i ms',
   (_, fate, applicationState, nowMs, record) => {
-    const seen: BackupObservation = {
-      ...{ set: undefined, hasUnits: false, machine: undefined, home: undefined, applicationState, nowMs },
-      hasRepository: false,
-      report: () => undefined,
-      isLost: () => false,
-      isAdmitted: () => true,
-      objection: () => undefined,
-      hasArrived: () => false,
-    }
+    const seen = { ...nothingSeen, applicationState, nowMs }
     expect(planBackupRecord(record, seen)).toBe(fate === 'is kept' ? record : undefined)
   },
 )
+
+it('a snapshot keeps its size when a later backup lists it without one', () => {
+  const [oldest, old, newest] = ['a', 'b', 'c'].map((id) => ({ id, atMs: 0 })) as [Snapshot, Snapshot, Snapshot]
+  const before = { ...elsewhere, transfer: undefined, latest: { ...old, bytes: 2 } }
+  const record = { ...before, lastRun: { endedAtMs: 1, snapshots: [{ ...oldest, bytes: 1 }] } }
+  const snapshot = { ...newest, bytes: 3 }
+  const run = { endedAtMs: 2, snapshot, snapshots: [snapshot, old, oldest] }
+  const after = planBackupRecord(record, {
+    ...nothingSeen,
+    set: record.set,
+    hasUnits: true,
+    machine: 'm1',
+    report: () => ({ run }),
+  })
+  expect(after?.lastRun?.snapshots?.map(({ bytes }) => bytes)).toEqual([3, 2, 1])
+})

@@ -86,7 +86,10 @@ function withLastRun(record: BackupRecord, { machine, report }: BackupObservatio
   // A former home reports nothing that counts: its data is no longer that of the unit.
   const run = machine === undefined ? undefined : report(machine)?.run
   if (run === undefined || run.endedAtMs === record.lastRun?.endedAtMs) return record
-  const { snapshots, skipped } = (run.snapshot === undefined ? record.lastRun : run) ?? {}
+  const { snapshots: listed, skipped } = (run.snapshot === undefined ? record.lastRun : run) ?? {}
+  // restic lists sizes only since 0.17, so each snapshot keeps the one that its own run has reported.
+  const sizes = new Map([record.latest, ...(record.lastRun?.snapshots ?? [])].map((each) => [each?.id, each?.bytes]))
+  const snapshots = listed?.map((each) => ({ ...each, bytes: each.bytes ?? sizes.get(each.id) }))
   return { ...record, latest: run.snapshot ?? record.latest, lastRun: { ...run, snapshots, skipped } }
 }
 

@@ -2,7 +2,7 @@
 import { type BackupSet, readBackupSet, type Transfer } from '@cluster/rollout'
 import type { Unit } from '@cluster/scheduler'
 import { ownHomeOf } from '@cluster/scheduler/internal'
-import { dataName } from '@cluster/unit-file/internal'
+import { dataName, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { findSharedPlace } from '../../registry/backup-records.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { placementFactsOf } from '../../registry/view-constraints.ts'
@@ -15,6 +15,13 @@ export function backupSetOf(view: ClusterView, job: string, application: string)
     .flatMap((name) => view.units.get(name) ?? [])
     .map(({ name, options, targetState }) => ({ name, options, isLaunched: targetState === 'launched' }))
   return readBackupSet(application, job, members)
+}
+
+/** The secret that the text of a backup's service names. */
+export function secretOf(text: string): Transfer['secret'] | undefined {
+  const { secretSet: sha256, secrets, secretOnly: only } = readFleetSettings('', readOptionsOrEmpty(text))
+  const version = secrets[0]?.version
+  return sha256 === undefined || version === undefined ? undefined : { sha256, version, only }
 }
 
 /** The machine that has the data of a set; `undefined` if none of its units has run. */

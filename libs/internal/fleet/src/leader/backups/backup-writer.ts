@@ -1,4 +1,4 @@
-/** The leader keeps a record for each backup set, and carries out moves with data and restores. */
+/** The leader keeps a record for each backup set, and carries out moves with data, restores and verifications. */
 
 import { isExecuting, isUnitReady, isUnitRunning } from '@cluster/fleet-api'
 import {
@@ -9,7 +9,9 @@ import {
   isTransferring,
   knowsRepository,
   planBackupRecord,
+  planVerification,
   transferDeadlineMs,
+  verificationDueAtMs,
 } from '@cluster/rollout'
 import type { Policy } from '@cluster/scheduler'
 import { readFleetSettings } from '@cluster/unit-file/internal'
@@ -23,12 +25,15 @@ import type { LeaderContext } from '../context.ts'
 import { unitsWithOwnHome } from '../placement/data-records.ts'
 import { findMoveDestination } from '../placement/placement-queries.ts'
 import { backupSetOf, findTransferRival, homeOfSet } from './backup-queries.ts'
+import { observeVerification } from './observe-verification.ts'
 
 /** The loss of a machine is confirmed by time alone, so a transfer is looked at this often. */
 const transferPollMs = 1000
+/** The same for a verification, and for a machine that could take one. */
+const verificationPollMs = 10_000
 const idleMs = 3_600_000
 
-/** Runs for one leadership. Without a transfer it writes only when a backup has run or a set has changed. */
+/** Runs for one leadership. Without a transfer it writes only for a backup, a verification or a changed set. */
 export function writeBackupRecords(leader: LeaderContext): Promise<void> {
   const { registry, observed, policy, events, clock, signal, reconcile } = leader
   let isBusy = false
@@ -39,7 +44,9 @@ export function writeBackupRecords(leader: LeaderContext): Promise<void> {
     const backedUp = new Set(
       [...view.records.backup.values()].filter(knowsRepository).map(({ set }) => set.application),
     )
-    let waitMs = idleMs
+    const isSilent = (id: string): boolean => !view.machines.has(id) && !isLost(id)
+    const all = new Map(view.records.backup)
+    let [waitMs, verificationWaitMs] = [idleMs, idleMs]
     for (const job of new Set([...view.records.backup.keys(), ...[...view.units.keys()].filter(isBackupJob)])) {
       const before = view.records.backup.get(job)
       // A unit that cannot be read is not a unit that is gone.
@@ -48,16 +55,26 @@ export function writeBackupRecords(leader: LeaderContext): Promise<void> {
         await swapDataRecord(registry.engine.keys, write, signal)
       const hasRepository = backedUp.has(view.records.owner.get(job) ?? '')
       const seen = { ...observeBackup(view, policy, job, before), hasRepository, isLost, nowMs }
-      const after = planBackupRecord(before, seen)
+      const planned = planBackupRecord(before, seen)
+      const after =
+        planned && planVerification(planned, { ...observeVerification(view, job, planned, all), isSilent, nowMs })
+      if (after !== undefined) {
+        all.set(job, after)
+        const isOpen = after.verification !== undefined && !['done', 'failed'].includes(after.verification.state)
+        const dueInMs = isOpen ? 0 : verificationDueAtMs(after) - nowMs
+        verificationWaitMs = Math.min(verificationWaitMs, Math.max(dueInMs, verificationPollMs))
+      }
       if (after !== undefined && isTransferring(after.transfer))
         waitMs = Math.min(waitMs, transferPollMs, Math.max(0, transferDeadlineMs(after) - nowMs))
       if (after === before || (await registry.engine.keys.backup(job).swap(before, after, signal)) === undefined)
         continue
       if (after?.transfer !== undefined && after.transfer.phase !== before?.transfer?.phase)
         events.transferPhase(after.set.unit, after.transfer)
+      if (after?.verification !== undefined && after.verification.state !== before?.verification?.state)
+        events.verificationState(after.set.unit, after.verification)
     }
     isBusy = waitMs < idleMs
-    return waitMs
+    return Math.min(waitMs, verificationWaitMs)
   }
   return reconcile({
     round,

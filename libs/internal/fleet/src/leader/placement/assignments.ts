@@ -7,7 +7,7 @@
  */
 
 import { getOrCreate, groupBy, isClusterError } from '@cluster/prelude'
-import { groupOf, isPausedOn, isTransferring, knowsRepository } from '@cluster/rollout'
+import { groupOf, isPausedOn, isTransferring, knowsRepository, runningVerificationOf } from '@cluster/rollout'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { ObservedCluster, RegistryChange } from '../../observed-cluster.ts'
 import { clusterVersionOf } from '../../registry/cluster-version.ts'
@@ -218,8 +218,9 @@ function assignmentsOf(view: ClusterView, changes: Changes): ReadonlyMap<string,
     if (!view.units.has(name)) for (const id of states.keys()) slices.get(id)?.set(name, alwaysOutdated)
   }
   // A transfer concerns its new machine before any unit is there, and keeps units stopped before their backup's service exists.
-  for (const [job, { set, transfer }] of view.records.backup) {
-    const holders = set.units.map((name) => view.units.get(name)?.machine)
+  for (const [job, record] of view.records.backup) {
+    const { set, transfer } = record
+    const holders = [...set.units.map((name) => view.units.get(name)?.machine), runningVerificationOf(record)?.machine]
     // After a failed restore, other units with the same data stay stopped too.
     if (transfer?.from !== undefined && isPausedOn(transfer, transfer.from)) holders.push(transfer.from)
     for (const id of [...holders, ...(isTransferring(transfer) ? [transfer.from, transfer.to] : [])]) {
