@@ -123,9 +123,10 @@ it('the example runs unchanged, and psql and pg_dump work in it', async () => {
   await expectEveryRow()
 })
 
-it('the example is backed up without a failed insert, and restored after a change of the password', async () => {
+it('the example is backed up without a failed insert, verified, and restored after a change of the password', async () => {
   const before = (await witnessed()).length
   const snapshot = await saving(block('db:backup'))
+  expect(await sh(block('db:verify'))).toContain('db.service is verified')
   expect((await witnessed()).slice(before)).not.toContain('failed')
   await ask("alter system set log_statement = 'all'")
   const old = (await sh('cat db-password')).trim()
@@ -194,7 +195,7 @@ it('the only unit can be renamed', async () => {
   await untilSucceeds(cluster, 'm1', 'pg_isready -h main.cluster.internal')
 })
 
-it('SQLite in a podman volume is backed up without a stop, and restored on another machine', async () => {
+it('SQLite in a podman volume is backed up without a stop, verified, and restored on another machine', async () => {
   await sh(`sed s,/store$,/notes, restic.env | fleetctl secret set --yes notes/restic.env; fleetctl apply --yes notes/`)
   const query = (statement: string) =>
     sh(`fleetctl exec notes -- sqlite3 -cmd '.timeout 9000' /data/notes.db '${statement}' < /dev/null`)
@@ -203,6 +204,7 @@ it('SQLite in a podman volume is backed up without a stop, and restored on anoth
   const before = await invocation()
   await query('insert into notes values (2)')
   await sh('fleetctl data backup notes')
+  expect(await sh('fleetctl data verify notes')).toContain('notes.service is verified')
   expect(await invocation()).toBe(before)
   await query('insert into notes values (3)')
   await sh(`fleetctl data restore --yes notes ${await otherNode('notes')}`)
