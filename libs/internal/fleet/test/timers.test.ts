@@ -89,3 +89,18 @@ it.each([timer.replace('true', 'no'), `${timer}\n[X-Fleet]\nGlobal=true`])('%j h
   await cluster.clock.advance(5000)
   expect(await cluster.value('job/bill.timer/timer-stamp')).toBeUndefined()
 })
+
+it('any timer keeps the time of its last run when it is started again, also after a restart of fleetd', async () => {
+  await using cluster = await startTimer(timer.replace('true', 'no'))
+  const lastTriggerMs = elapse(cluster, 0)
+  const reported = async () => {
+    await cluster.clock.advance(5000)
+    return (await cluster.client.getState('bill.timer'))?.report?.timer
+  }
+  await cluster.client.order('bill.timer', { kind: 'restart' })
+  expect(await reported()).toEqual({ lastTriggerMs })
+  expect(cluster.machine(0).systemd.runtimeOf('bill.timer')?.timer?.lastTriggerMs).toBeUndefined()
+  await cluster.machine(0).stopForRestart()
+  await cluster.machine(0).start()
+  expect(await reported()).toEqual({ lastTriggerMs })
+})

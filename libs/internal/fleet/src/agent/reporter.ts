@@ -7,7 +7,6 @@ import { diagnose, explainContainerError, type UnitRuntimeState } from '@cluster
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
 import { machineTextHash } from '../registry/machine-view.ts'
-import type { TimerStamp } from '../registry/timer-codec.ts'
 import {
   hasGlobalOneshotSucceeded,
   type MachineAndBootId,
@@ -44,6 +43,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
   let failed: ReadonlyMap<string, FailedRun> = new Map()
   let restartHistories: ReadonlyMap<string, RestartHistory> = new Map()
   let startChecks: ReadonlyMap<string, StartOutcomeCheck> = new Map()
+  let lastTriggers: ReadonlyMap<string, number | undefined> = new Map()
 
   /** The unit's problem, if any, with its log tail; `undefined` while the log is being read. */
   const diagnosisOf = (
@@ -120,6 +120,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
   ): UnitStatesReport => {
     logTails.keepOnly(runtimes)
     failed = lastFailedRuns(failed, runtimes, nowMs)
+    lastTriggers = nextLastTriggers(lastTriggers, runtimes, view, machine)
     const states = new Map<string, UnitState>()
     const undecided = new Set<string>()
     const launched = new Set<string>()
@@ -177,7 +178,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
           isRestartRecent && history?.failedAtRestarts === counted.restarts - 1 ? history.lastFailure : undefined,
         machineText: machineTextHash(view, unit, machine),
         optionsHash: stored && runtime?.hash === stored.hash ? differingOptionsHash(stored) : undefined,
-        timer: runtime?.timer && withEarlierTrigger(runtime.timer, view.records.timerStamp.get(unit)),
+        timer: runtime?.timer && { ...runtime.timer, lastTriggerMs: lastTriggers.get(unit) },
         ...(runtime && readHealth(unit, runtime)),
       }
       const state = stateOf(runtime, summary, findings, nowMs)
@@ -235,11 +236,24 @@ const unobservedStopReason: UnitFailureReason = {
   hint: 'start it again',
 }
 
-/** A timer that has not elapsed since its start reports its last run before that, also one on another machine. */
-const withEarlierTrigger = (timer: NonNullable<UnitRuntimeState['timer']>, stamp: TimerStamp | undefined) => ({
-  ...timer,
-  lastTriggerMs: timer.lastTriggerMs ?? (stamp?.hasElapsed ? stamp.atMs : undefined),
-})
+/**
+ * When each timer has last elapsed. systemd forgets that when it starts the timer again, as after a handshake. The published
+ * state outlasts a restart of fleetd, and the stamp of a `Persistent=true` timer also a move.
+ */
+function nextLastTriggers(
+  before: ReadonlyMap<string, number | undefined>,
+  runtimes: ReadonlyMap<string, UnitRuntimeState>,
+  { states, records }: ClusterView,
+  machine: string,
+): ReadonlyMap<string, number | undefined> {
+  const earlierTriggerOf = (unit: string): number | undefined => {
+    const stamp = records.timerStamp.get(unit)
+    const own = before.get(unit) ?? states.get(unit)?.get(machine)?.report?.timer?.lastTriggerMs
+    return stamp?.hasElapsed ? Math.max(stamp.atMs, own ?? 0) : own
+  }
+  const timers = [...runtimes].filter(([, { timer }]) => timer !== undefined)
+  return new Map(timers.map(([unit, { timer }]) => [unit, timer?.lastTriggerMs ?? earlierTriggerOf(unit)]))
+}
 
 /** A unit that the machine does not have yet cannot start without its files. */
 const firstFetchProblem = (fetch: AgentUnitReport['fetch']): UnitSummary['problem'] =>
