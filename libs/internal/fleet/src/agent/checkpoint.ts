@@ -43,7 +43,7 @@ const checkpointSchema = v.object({
   ),
   /** The launched units that were stopped on the machine, each with the required unit that took it along, if any. */
   stops: v.record(v.string(), v.object({ invocation: v.string(), requirement: v.optional(v.string()) })),
-  /** The launched units whose start request may not have reached systemd. */
+  /** The launched units whose start request may not have reached systemd, or that the agent may just have paused. */
   starting: v.array(v.string()),
   /** For each unit, the ID of the last start, stop or restart command taken, so that none is carried out twice. */
   orders: byUnit,

@@ -40,8 +40,8 @@ export function createStepRunner(options: StepRunnerOptions) {
   let isReloadPending = true
   let reloadBackOff: BackOff | undefined
 
-  /** Saves the checkpoint, including the starts and operator commands that are about to be sent to systemd. */
-  const writeCheckpoint = (starts: ByUnit = [], orders: ByUnit = []): void => {
+  /** Saves the checkpoint, including the starts, operator commands and pauses that are about to be sent to systemd. */
+  const writeCheckpoint = (starts: ByUnit = [], orders: ByUnit = [], pauses: readonly string[] = []): void => {
     const launched = new Map<string, string>()
     const taken = new Map<string, string>()
     const endedElsewhere: string[] = []
@@ -53,7 +53,7 @@ export function createStepRunner(options: StepRunnerOptions) {
     checkpointer.update({
       launched: Object.fromEntries([...launched, ...starts]),
       endedElsewhere: endedElsewhere.filter((unit) => starts.every(([started]) => started !== unit)),
-      starting: starts.map(([unit]) => unit),
+      starting: [...starts.map(([unit]) => unit), ...pauses],
       orders: Object.fromEntries([...taken, ...orders]),
     })
   }
@@ -117,9 +117,13 @@ export function createStepRunner(options: StepRunnerOptions) {
       return isStartOrRestart(step) && target?.targetState === 'launched' ? [[step.unit, target.hash] as const] : []
     })
     const orders = ready.flatMap(({ unit, order }) => (order === undefined ? [] : [[unit, order] as const]))
-    if (starts.length > 0 || orders.length > 0) {
-      // Checkpoint first: after a crash, the next fleetd still knows these starts and repeats no operator command.
-      writeCheckpoint(starts, orders)
+    // The agent stops these units for a handshake or a transfer, and has to start them again afterwards.
+    const pauses = ready.flatMap(({ kind, unit, order }) =>
+      kind === 'stop' && order === undefined && targets.get(unit)?.targetState === 'launched' ? unit : [],
+    )
+    if (starts.length + orders.length + pauses.length > 0) {
+      // Checkpoint first: after a crash, the next fleetd still knows these starts and pauses, and repeats no operator command.
+      writeCheckpoint(starts, orders, pauses)
       await checkpointer.flushed()
     }
     for (const [unit] of starts) managed.dispatch(unit, { type: 'starting' })

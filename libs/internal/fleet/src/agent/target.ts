@@ -60,7 +60,7 @@ export function lifecycleOfAdoptedUnit(
 ): UnitLifecycle {
   const launchedHash = launched[unit]
   const hash = runtime.hash ?? launchedHash
-  // If fleetd crashed during the start, only a unit that is not inactive proves that systemd received it.
+  // If fleetd crashed during a start or a pause, only a unit that is not inactive counts as launched.
   if (launchedHash !== undefined && (!starting.includes(unit) || runtime.activeState !== 'inactive')) {
     return { kind: 'launched', hash, launchedHash }
   }
