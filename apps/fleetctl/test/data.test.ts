@@ -408,6 +408,27 @@ it('a restore waits for the pause of a backup that the new home makes up for at 
   expect([backups.begunPauses.has(job), served(shop)]).toEqual([true, [expect.stringContaining('m3: rows')]])
 })
 
+it.each(['move --with-data db m3', 'data restore db'])(
+  '"%s" names a job on another machine that needs the unit, and waits for it even if the unit is not ready',
+  async (line) => {
+    const shop = await openShop(`${database}HealthCheck=exec /bin/ready\n`)
+    const { world, cluster, succeed, backup, until } = shop
+    world.files.set('shop/sum.service', serviceText('Type=oneshot', `StartAfter=db.service\nMachineID=${first}`))
+    world.files.set('shop/sum.timer', '[Timer]\nOnCalendar=daily\n')
+    await succeed('apply --yes shop/')
+    const { systemd } = cluster.machine(0)
+    systemd.slowStart('sum.service')
+    systemd.elapse('sum.timer')
+    cluster.machine(1).failCheck('db.service', 'too many connections')
+    await until(async () => (await cluster.client.getState('db.service'))?.report?.health?.status === 'failing')
+    expect(await succeed(`${line} --dry-run`)).toContain('The job sum.service is running on m1. The change waits')
+    await shop.run(`${line} --yes --timeout 15`)
+    expect((await backup())?.transfer?.phase).toBe('admission')
+    systemd.finishStart('sum.service')
+    await until(async () => (await backup())?.transfer?.phase === 'done')
+  },
+)
+
 it('the data commands say that an application is being destroyed, and how to get it back', async () => {
   const shop = await openShop()
   const { world, cluster, run, succeed, until } = shop

@@ -103,6 +103,7 @@ export { runVerification } from './data/run-verification.ts'
 export {
   followTransfer,
   hasLostItsHome,
+  predictTransferJobs,
   type TransferEvent,
   type TransferOutcome,
   timeLeftMs,

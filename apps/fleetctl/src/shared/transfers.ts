@@ -4,11 +4,13 @@ import type { FleetBackup } from '@cluster/fleet-api'
 import {
   answerLines,
   conflictAnswer,
+  describeEffect,
   describeTransfer,
   describeTransferPlan,
   followTransfer,
   hasLostItsHome,
   type MachinesById,
+  predictTransferJobs,
   readKnownMachines,
   renderTransferOutcome,
   requireOneUnit,
@@ -66,8 +68,9 @@ export async function transferData(
     )
   const planned = await start({ to, snapshot, isDryRun: true })
   const { unit, transfer } = planned
+  const jobs = (await predictTransferJobs(context, planned, flags.force)).map((job) => describeEffect(job).text)
   const ended = await confirm(context, flags, {
-    plan: renderLines(renderOutline(describeTransferPlan(planned, snapshot), machines)),
+    plan: renderLines(renderOutline([...describeTransferPlan(planned, snapshot), ...jobs], machines)),
     question: kind === 'move' ? `Move ${unit} with its data?` : `Restore ${unit}?`,
     json: { unit, machine: transfer?.to ?? null, snapshot: transfer?.snapshot ?? null, excluded: planned.excluded },
   })

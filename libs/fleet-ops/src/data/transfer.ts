@@ -4,9 +4,11 @@ import { assert } from '@cluster/prelude'
 import { readFleetSettings } from '@cluster/unit-file/internal'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import { readSnapshot } from '../cluster/read-snapshot.ts'
+import { jobQueriesOf } from '../cluster/running-jobs.ts'
 import { stepWaitsOf } from '../cluster/step-progress.ts'
 import type { OpsContext } from '../context.ts'
 import { classifyUnits, type UnitHealth } from '../health/unit-health.ts'
+import type { PredictedEffect } from '../predict/prediction.ts'
 import { poll } from '../wait/poll.ts'
 import { type DataTransfer, findBackup } from './backups.ts'
 
@@ -27,6 +29,17 @@ export type TransferOutcome = { readonly backup: FleetBackup; readonly transfer:
   /** `withdrawn`: the set is gone, or has another transfer. `timeout`: the transfer goes on. */
   | { readonly kind: 'failed' | 'withdrawn' | 'timeout' }
 )
+
+/** The running jobs for which a transfer of this set would wait, or that it would end. @throws FleetApiError */
+export async function predictTransferJobs(
+  { fleet, signal }: OpsContext,
+  { units }: FleetBackup,
+  isForced: boolean,
+): Promise<readonly PredictedEffect[]> {
+  const [snapshot, applications] = await Promise.all([readSnapshot(fleet, signal), fleet.listApplications(signal)])
+  const runs = jobQueriesOf({ ...snapshot, applications }).runsStoppedWith(units)
+  return runs.map((run) => ({ kind: 'job', ...run, isEnded: isForced }))
+}
 
 /** A transfer outlasts the election of a leader, and so does its watch. */
 const outageMsMax = 120_000

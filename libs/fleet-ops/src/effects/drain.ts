@@ -3,7 +3,7 @@
 import type { FleetUnitState } from '@cluster/fleet-api'
 import { describeWait, groupOf } from '@cluster/rollout'
 import { type FleetSnapshot, isGlobalUnit } from '../cluster/cluster-snapshot.ts'
-import { findRunningJobs } from '../cluster/running-jobs.ts'
+import { findRunningJobs, jobQueriesOf } from '../cluster/running-jobs.ts'
 import { stepWaitsOf, unitsInMoveSteps } from '../cluster/step-progress.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { findUnitsStillToMove } from '../predict/predict-moves.ts'
@@ -24,7 +24,7 @@ export type DrainProgress = {
 
 export type DrainState = DrainProgress &
   DrainArrivals & {
-    /** The oneshots whose runs the drain waits for: those that leave, and those that were running when it began. */
+    /** The oneshots whose runs the drain waits for: those that leave or depend on a unit that does, and those that were running when it began. */
     readonly jobs: readonly string[]
     /** Why budgets and jobs hold the drain up, one line for each group. */
     readonly waitsFor: readonly string[]
@@ -112,10 +112,13 @@ export function createDrainCheck(before: ClusterMirror, machineIds: readonly str
     const passing = unitsInMoveSteps(steps).filter((unit) => arrived.includes(unit) && !hasFailed(unit))
     const starting = [...new Set([...arrivals.starting, ...passing])]
     const isIdle = progress.stopping.length + starting.length === 0
-    const running = findRunningJobs(now).filter(({ machineId }) => machines.has(machineId))
-    const leavingJobs = running.filter(({ name }) => progress.leaving.includes(name))
-    const stayingJobs = running.filter((run) => !leavingJobs.includes(run) && runsBefore.has(runKey(run)))
-    const jobs = [...new Set([...leavingJobs, ...stayingJobs].map(({ name }) => name))]
+    const running = findRunningJobs(now)
+    const awaited = running.length === 0 ? [] : jobQueriesOf(now).runsStoppedWith(progress.leaving)
+    const leavingJobs = awaited.map(({ unit }) => unit)
+    const stayingJobs = running.filter(
+      (run) => machines.has(run.machineId) && !leavingJobs.includes(run.name) && runsBefore.has(runKey(run)),
+    )
+    const jobs = [...new Set([...leavingJobs, ...stayingJobs.map(({ name }) => name)])]
     const isOver = isIdle && progress.leaving.length + jobs.length === 0
     // A unit's companions are in other groups, so one group that waits for a failed instance is enough.
     const waitsForFailed = progress.leaving.some(

@@ -4,7 +4,7 @@ import { toApiUnitExplanation } from '@cluster/fleet-api'
 import { explain, type Machine, type Planner } from '@cluster/scheduler'
 import { matchesMetadata } from '@cluster/scheduler/internal'
 import { readAtMostOne } from '@cluster/unit-file/internal'
-import { findRunningJobs } from '../cluster/running-jobs.ts'
+import { findRunningJobs, jobQueriesOf } from '../cluster/running-jobs.ts'
 import { verifiedAgeMsOf } from '../data/backups.ts'
 import { groupPlacementReasons, listPlacementReasons } from '../explain/machine-reasons.ts'
 import { describeLocalData, findUnitsWithData } from '../explain/unit-data.ts'
@@ -130,15 +130,20 @@ function globalEffects(
   )
 }
 
-/** The running oneshots that are lost or moved. A drain that is not forced also waits for those that stay. */
+/** The running oneshots that are lost, are moved, or depend on a unit that is moved. A drain that is not forced also waits for those that stay. */
 function jobEffects(
   cluster: ClusterMirror,
   { lost = [], drained = [], isForced = false }: WhatIfScenario,
   moves: readonly PredictedMove[],
 ): readonly PredictedEffect[] {
-  return deriveOnce(cluster, findRunningJobs).flatMap(({ name: unit, machineId: machine }) => {
+  const running = deriveOnce(cluster, findRunningJobs)
+  if (running.length === 0) return []
+  const stopped = moves.filter(({ from }) => from !== undefined && !lost.includes(from)).map(({ unit }) => unit)
+  const awaited = deriveOnce(cluster, jobQueriesOf).runsStoppedWith(stopped)
+  return running.flatMap(({ name: unit, machineId: machine }) => {
     const isLost = lost.includes(machine)
-    const isHit = isLost || (drained.includes(machine) && !isForced) || moves.some((move) => move.unit === unit)
+    const isAwaited = awaited.some((run) => run.unit === unit && run.machine === machine)
+    const isHit = isLost || isAwaited || (drained.includes(machine) && !isForced)
     return isHit ? { kind: 'job', unit, machine, isEnded: isLost || isForced } : []
   })
 }

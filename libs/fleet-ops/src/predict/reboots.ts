@@ -1,7 +1,7 @@
 /** Predicts reboots. Machines reboot in turn, so each is drained, and then lost, by itself. */
-import { canAcknowledge } from '@cluster/fleet-api'
+import { canAcknowledge, type RunningJob } from '@cluster/fleet-api'
 import { storeObjection } from '@cluster/rollout'
-import { findRunningJobs } from '../cluster/running-jobs.ts'
+import { findRunningJobs, jobQueriesOf } from '../cluster/running-jobs.ts'
 import { findStoreMembers } from '../cluster/store-members.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { compareNames } from '../text.ts'
@@ -9,7 +9,7 @@ import { isQuorumLost, storeEffect } from './losses.ts'
 import { predictMoves } from './predict-moves.ts'
 
 /**
- * `down`: the units that cannot leave, and are down while their machine reboots. `jobs`: those that are running there. `store`: the worst effect on it.
+ * `down`: the units that cannot leave, and are down while their machine reboots. `jobs`: those that are running there, or depend on a unit there. `store`: the worst effect on it.
  * `waitsForStore`: the leader gives no slot while another member of the store is down. Only the first `drainsMax` machines are drained, because each costs a pass over all units.
  */
 export function predictReboots(
@@ -25,11 +25,17 @@ export function predictReboots(
     moves: drains.flatMap(({ moves }) => moves),
     held: drains.flatMap(({ held }) => held),
     down: drains.flatMap(({ unplaced }) => unplaced.map(({ unit }) => unit)).sort(compareNames),
-    jobs: findRunningJobs(cluster)
-      .filter(({ machineId }) => machineIds.includes(machineId))
-      .map(({ name: unit, machineId: machine }) => ({ kind: 'job' as const, unit, machine, isEnded: isForced })),
+    jobs: findAwaitedRuns(cluster, machineIds).map((run) => ({ kind: 'job' as const, ...run, isEnded: isForced })),
     store,
   }
+}
+
+function findAwaitedRuns(cluster: ClusterMirror, machineIds: readonly string[]): readonly RunningJob[] {
+  if (findRunningJobs(cluster).length === 0) return []
+  const { runsStoppedWith } = jobQueriesOf(cluster)
+  const unitsOn = (id: string) => cluster.states.filter(({ machineId }) => machineId === id).map(({ name }) => name)
+  const runs = machineIds.flatMap((id) => runsStoppedWith(unitsOn(id), id))
+  return [...new Map(runs.map((run) => [`${run.unit}/${run.machine}`, run])).values()]
 }
 
 /** Asks the leader's rule about each machine, for the time when no other one holds a slot. */

@@ -75,6 +75,7 @@ export {
   type RouteResponseBody,
 } from './route.ts'
 export { type RouteName, type Routes, routes } from './routes.ts'
+export { createJobQueries, isJobRunning, type RunningJob } from './running-jobs.ts'
 export {
   type AgentUnitReport,
   agentUnitReportSchema,

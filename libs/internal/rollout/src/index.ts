@@ -172,6 +172,7 @@ export {
   unitsThatRestart,
 } from './plan.ts'
 export { activeRecords } from './planner/application-context.ts'
+export { type JobObservation, jobsStoppedWith, unitsNeededBy } from './planner/handshake.ts'
 export type { Observation, ObservedMachine, Problem, Run, StoredUnit, UnitText } from './planner/observation.ts'
 export { planApplication } from './planner/plan-application.ts'
 export { planGroup } from './planner/plan-group.ts'

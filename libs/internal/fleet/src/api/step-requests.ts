@@ -1,5 +1,5 @@
 /** Decides which changes of a running unit the API leaves to the leader, and stores the requests for their steps. */
-import { isExecuting } from '@cluster/fleet-api'
+import { isJobRunning } from '@cluster/fleet-api'
 import type { StepRequest } from '@cluster/rollout'
 import type { UnitOption } from '@cluster/unit-file/internal'
 import { classifyUnitChange, readRequirements } from '@cluster/unit-file/internal'
@@ -39,7 +39,7 @@ export function needsUpdateSteps(
   const isIdle =
     states.length > 0 && states.every(({ activeState, report }) => hasEnded(activeState) && !report?.reason)
   if (isIdle || (!global && unit.machine === undefined)) return false
-  if (unit.settings?.isOneshot && states.some(isExecuting)) return true
+  if (states.some((state) => isJobRunning(unit, state))) return true
   return unit.settings?.hasBudget === true || (isRolling && states.length > (global ? 1 : 0))
 }
 

@@ -1,8 +1,8 @@
 /** `StartAfter=` names units and templates, and waits until each has a ready instance on any machine. Pure. */
 import { unitStatusOf } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude'
-import { groupOf, type NameInstance, nameOfUnit } from '@cluster/rollout'
-import { listedUnits, readFleetSettings } from '@cluster/unit-file/internal'
+import { groupOf, type NameInstance, nameOfUnit, unitsNeededBy } from '@cluster/rollout'
+import { readFleetSettings } from '@cluster/unit-file/internal'
 import type { ClusterView, RegistryUnit } from './cluster-view.ts'
 import type { UnitState } from './codec.ts'
 import type { NameTable } from './name-store.ts'
@@ -16,15 +16,9 @@ export function startAfterOf(unit: RegistryUnit | undefined): readonly string[] 
   return getOrCreate(startAfterByUnit, unit, read)
 }
 
-/**
- * The units and templates that a job depends on; none for any other unit. The stop of a trigger ends no run on another
- * machine, and a template is no job.
- */
-export function unitsNeededByJob(unit: RegistryUnit | undefined): readonly string[] {
-  if (unit?.settings?.isOneshot !== true || unit.name.includes('@.')) return []
-  const listed = listedUnits(unit.name, unit.options, 'Unit', ['After', 'Requires', 'Requisite', 'BindsTo', 'PartOf'])
-  return [...startAfterOf(unit), ...listed].filter((name) => !/\.(?:timer|path|target)$/.test(name))
-}
+/** The units and templates that a job depends on; none for any other unit. */
+export const unitsNeededByJob = (unit: RegistryUnit | undefined): readonly string[] =>
+  unit?.settings?.isOneshot ? unitsNeededBy(unit.name, unit.options) : []
 
 /** The ready instances of a unit or template on registered machines. */
 export function* readyInstancesOf(

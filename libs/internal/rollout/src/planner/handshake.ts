@@ -2,12 +2,13 @@
  * The handshake before anything is stopped. The leader stores a request for each job that the stop would cut off. The job's
  * agent stops its triggers, waits for the end of its run, and acknowledges the request. Only then does the leader act.
  */
+import { listedUnits, readFleetSettings, type UnitOption } from '@cluster/unit-file/internal'
 import { match } from 'ts-pattern'
 import type { StepWait } from '../facts/wait.ts'
 import { groupOf, type QuiesceRequest } from '../steps.ts'
-import type { Observation, StoredUnit, UnitText } from './observation.ts'
+import type { Observation, Run, StoredUnit, UnitText } from './observation.ts'
 import type { Round, UnitWrite, Write } from './round.ts'
-import { requirementsOf } from './unit-text.ts'
+import { isTemplate, requirementsOf } from './unit-text.ts'
 
 /** A job on one machine or, without `machine`, wherever it is. */
 export type Job = Pick<QuiesceRequest, 'unit' | 'machine'>
@@ -17,22 +18,46 @@ export type Handshake = { readonly requests: readonly QuiesceRequest[]; readonly
 
 export const keyOfJob = ({ unit, machine }: Job): string => `${unit}/${machine}`
 
-const isLoadedJob = (unit: StoredUnit | undefined) => unit?.settings?.isOneshot && unit.targetState !== 'inactive'
+/** What the choice of jobs reads of a unit. */
+export type JobUnit = Pick<StoredUnit, 'name' | 'machine'> & {
+  readonly targetState?: string | undefined
+  readonly requirements: { readonly global: boolean }
+  readonly settings?: { readonly isOneshot?: boolean | undefined } | undefined
+}
 
-const machinesOf = (cluster: Observation, { unit: name, machine }: Job): readonly string[] => {
+/** The part of `Observation` that decides which jobs a stop concerns. Previews make their own from the API's lists. */
+export type JobObservation = Pick<Observation, 'jobsNeeding'> & {
+  readonly unit: (name: string) => JobUnit | undefined
+  /** It is called only with a result of `unit`. */
+  machinesOf(unit: JobUnit): readonly string[]
+  readonly run: (unit: string, machine: string) => Pick<Run, 'isAlive'> | undefined
+}
+
+const isLoadedJob = (unit: JobUnit | undefined) => unit?.settings?.isOneshot && unit.targetState !== 'inactive'
+
+const machinesOf = (cluster: JobObservation, { unit: name, machine }: Job): readonly string[] => {
   const unit = cluster.unit(name)
   return [machine ?? (unit?.requirements.global ? cluster.machinesOf(unit) : unit?.machine) ?? []].flat()
 }
 
 /** The jobs among these units. @param machine default: wherever each unit is */
-export const jobsAmong = (cluster: Observation, units: readonly string[], machine?: string): readonly Job[] =>
+export const jobsAmong = (cluster: JobObservation, units: readonly string[], machine?: string): readonly Job[] =>
   units
     .filter((unit) => isLoadedJob(cluster.unit(unit)))
     .filter((unit) => machine === undefined || machinesOf(cluster, { unit }).includes(machine))
     .map((unit) => ({ unit, machine }))
 
+/** The units and templates that a job depends on. The stop of a trigger ends no run on another machine, and a template is no job. */
+export function unitsNeededBy(job: string, options: readonly UnitOption[]): readonly string[] {
+  if (isTemplate(job)) return []
+  const listed = listedUnits(job, options, 'Unit', ['After', 'Requires', 'Requisite', 'BindsTo', 'PartOf'])
+  return [...readFleetSettings(job, options).startAfter, ...listed].filter(
+    (name) => !/\.(?:timer|path|target)$/.test(name),
+  )
+}
+
 /** The other jobs that depend on these units, on any machine. Two global units depend on each other machine by machine. */
-export const jobsNeeding = (cluster: Observation, units: readonly string[], machine?: string): readonly Job[] =>
+export const jobsNeeding = (cluster: JobObservation, units: readonly string[], machine?: string): readonly Job[] =>
   units.flatMap((unit) =>
     [...cluster.jobsNeeding(unit)]
       .filter((job) => !units.includes(job))
@@ -46,7 +71,7 @@ export const jobsNeeding = (cluster: Observation, units: readonly string[], mach
  * The jobs that a stop of these units would cut off. A unit without a process serves no job, and a job may be waiting for
  * its repair, so the jobs that depend on it do not count.
  */
-export function jobsStoppedWith(cluster: Observation, units: readonly string[], machine?: string): readonly Job[] {
+export function jobsStoppedWith(cluster: JobObservation, units: readonly string[], machine?: string): readonly Job[] {
   const isAlive = (unit: string) => machinesOf(cluster, { unit, machine }).some((id) => cluster.run(unit, id)?.isAlive)
   const dependent = jobsNeeding(cluster, units.filter(isAlive), machine).filter(({ unit }) => !units.includes(unit))
   return [...jobsAmong(cluster, units, machine), ...dependent]

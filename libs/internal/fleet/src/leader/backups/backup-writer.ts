@@ -1,6 +1,6 @@
 /** The leader keeps a record for each backup set, and carries out moves with data, restores and verifications. */
 
-import { isExecuting, isUnitReady, isUnitRunning } from '@cluster/fleet-api'
+import { isUnitReady, isUnitRunning } from '@cluster/fleet-api'
 import {
   type BackupObservation,
   type BackupRecord,
@@ -17,6 +17,7 @@ import type { Policy } from '@cluster/scheduler'
 import { readFleetSettings } from '@cluster/unit-file/internal'
 import { askedPauseOf, isBackupJob } from '../../registry/backup-records.ts'
 import { type ClusterView, unitStatesOnLiveMachines } from '../../registry/cluster-view.ts'
+import { jobQueriesOf } from '../../registry/job-queries.ts'
 import { swapDataRecord } from '../../registry/key-client.ts'
 import { keyWakesWatcher } from '../../registry/keys.ts'
 import type { DataRecordWrite } from '../../registry/placement-codecs.ts'
@@ -102,8 +103,6 @@ function observeBackup(
   const stored = record?.set
   const { unit = '', units: names = [] } = stored ?? {}
   const machine = units.get(unit)?.machine
-  const isJobRunning = (name: string): boolean =>
-    units.get(name)?.settings?.isOneshot === true && unitStatesOnLiveMachines(view, name).some(isExecuting)
   const isServing = (name: string): boolean =>
     units.get(name)?.targetState === 'launched' && unitStatesOnLiveMachines(view, name).some(isUnitReady)
   /** A oneshot that has finished counts as ready, but a transfer does not interrupt it. */
@@ -123,7 +122,7 @@ function observeBackup(
       const steps = records.steps.get(groupOf(unit))?.steps ?? []
       if (steps.some((step) => step.kind === 'transfer' && step.unit === unit && step.order === id)) return true
       // A unit that its backup has paused is about to serve again.
-      if (isServing(unit) || (isForced !== true && names.some(isJobRunning))) return false
+      if (isServing(unit) || (isForced !== true && jobQueriesOf(view).runsStoppedWith(names).length > 0)) return false
       // The companions stop too, and the step counts in their budgets.
       return isForced === true || !names.some((name) => hasBudget(name) && wouldBeInterrupted(name))
     },
