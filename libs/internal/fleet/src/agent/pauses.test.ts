@@ -38,7 +38,7 @@ it.each([
 ])('a move with data %s', (_, subState, report, stopped) => {
   const record = { set: { units: [unit] }, transfer: { kind: 'move', phase: 'final', from: 'm1', to: 'm2' } }
   const moving = {
-    units: new Map([[unit, { settings: { isOneshot: true } }]]),
+    units: new Map([[unit, { options: [{ section: 'Service', name: 'Type', value: 'oneshot' }] }]]),
     states: new Map([[unit, new Map([['m1', { report }]])]]),
     records: { backup: new Map([[job, record]]) },
   } as unknown as ClusterView

@@ -1,11 +1,11 @@
 /** Which units are down for a backup, a move with data or a restore. */
 import type { UnitFailureReason } from '@cluster/fleet-api'
-import { isExecuting } from '@cluster/fleet-api'
 import { type BackupRecord, isPausedOn, isTransferring } from '@cluster/rollout'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import { backupRecordOf, findSharedPlace } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { DataJobs } from './data-jobs-port.ts'
+import { isRunningHere } from './quiesce.ts'
 
 type Runtimes = ReadonlyMap<string, UnitRuntimeState>
 
@@ -34,12 +34,7 @@ const isTimerOrPath = (unit: string): boolean => /\.(?:timer|path)$/.test(unit)
 
 /** The units that the agent must stop now for a transfer. Timers and paths go first, and the others when no job of the set runs. */
 export function unitsToPause(view: ClusterView, runtimes: Runtimes, machine: string): readonly string[] {
-  const isJobRunning = (unit: string): boolean => {
-    const [runtime, report] = [runtimes.get(unit), view.states.get(unit)?.get(machine)?.report]
-    return (
-      view.units.get(unit)?.settings?.isOneshot === true && runtime !== undefined && isExecuting({ ...runtime, report })
-    )
-  }
+  const isJobRunning = (unit: string): boolean => isRunningHere({ view, runtimes, ownId: machine }, unit)
   const needsStop = (unit: string): boolean => {
     const { activeState = 'inactive', job } = runtimes.get(unit) ?? {}
     return (

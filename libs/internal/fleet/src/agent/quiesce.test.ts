@@ -29,6 +29,12 @@ it.each<[string, Facts, queued: string, boolean]>([
   ['the request is for any machine', { request: { machine: undefined } }, '', true],
   ['the request is for another machine', { request: { machine: 'm2' } }, '', false],
   ['the job runs', { job: 'activating' }, '', false],
+  [
+    'its run is ending, and its timer has outlasted it',
+    { job: 'deactivating', timer: 'active', lines: '[Unit]\nRequires=job.timer' },
+    '',
+    false,
+  ],
   ['the timer is still active', { timer: 'active' }, '', false],
   ['the timer has elapsed just before its stop', {}, 'job.service', false],
   ['the timer is about to start', {}, 'job.timer', false],

@@ -2,7 +2,7 @@
  * The agent's side of the handshake before a stop. While the leader requests it, the agent keeps the triggers of a job
  * stopped and does not start the job. It acknowledges the request when no run is under way, and none can begin.
  */
-import { isExecuting, type UnitFailureReason } from '@cluster/fleet-api'
+import { isJobRunning, type UnitFailureReason } from '@cluster/fleet-api'
 import { appliesTo, type QuiesceRequest } from '@cluster/rollout'
 import { triggeredUnitName } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
@@ -30,9 +30,10 @@ const triggersOf = ({ view, wanted }: QuiesceInput, job: string): readonly strin
 
 const isDown = (runtime: UnitRuntimeState | undefined): boolean => hasEnded(runtime?.activeState ?? 'inactive')
 
-function isRunning({ view, ownId, runtimes }: QuiesceInput, job: string): boolean {
+/** Whether a unit is a job that is in a run on this machine. Only the published state knows of a restart loop. */
+export function isRunningHere({ view, ownId, runtimes }: Omit<QuiesceInput, 'wanted'>, job: string): boolean {
   const [runtime, report] = [runtimes.get(job), view.states.get(job)?.get(ownId)?.report]
-  return runtime !== undefined && isExecuting({ ...runtime, report })
+  return runtime !== undefined && isJobRunning(view.units.get(job), { ...runtime, report })
 }
 
 /**
@@ -62,14 +63,18 @@ export function* suspendedTriggers(input: QuiesceInput): Iterable<readonly [stri
  */
 export function startHoldOf(input: QuiesceInput, job: string, isFetching: boolean): UnitFailureReason | undefined {
   const isHeld = requestsFor(input, job).some(({ mayStart }) => !mayStart || isFetching)
-  return isHeld && !isRunning(input, job)
+  return isHeld && !isRunningHere(input, job)
     ? { kind: 'job-runs', text: 'waits for a change that would cut off its run', hint: 'see which: fleetctl status' }
     : undefined
 }
 
-/** Whether the job does not run, and no trigger can start it. systemd does not start a job that is still active. */
+/**
+ * Whether the job does not run, and no trigger can start it. systemd does not start a job that is still active. A job that
+ * is stopping may be down at any moment, and a socket that has outlasted the run would then start the next one.
+ */
 const isIdle = (input: QuiesceInput, job: string): boolean =>
-  !isRunning(input, job) &&
+  !isRunningHere(input, job) &&
+  input.runtimes.get(job)?.activeState !== 'deactivating' &&
   triggersOf(input, job).every((trigger) => isDown(input.runtimes.get(trigger)) || mustOutlastRun(input, trigger, job))
 
 /** The IDs of the requests that the agent acknowledges, by job. */

@@ -141,3 +141,16 @@ it('after a reboot, a unit starts on its data and the one that waits to succeed 
   const { steps } = plan({ ...keeping(db), ...keeping(app, '', { successorOf: db }) }, { tasks })
   expect(steps.map(({ unit }) => unit)).toEqual([db])
 })
+
+it.each([
+  ['stops a server', '', ['stop']],
+  ['waits for the run of a job', 'Type=oneshot\n', []],
+])('the start of a socket whose service is up %s', (_, type, kinds) => {
+  const keys = { ...unitKeys(db, service + type), ...unitKeys('db.socket', '[Socket]\nListenStream=80\n') }
+  const runtimes = new Map([
+    [db, { ...stopping, activeState: 'activating', subState: 'start' }],
+    ['db.socket', { ...stopping, activeState: 'inactive', subState: 'dead' }],
+  ])
+  const { steps, held } = plan(keys, { ...start('db.socket'), runtimes })
+  expect([steps.map(({ kind }) => kind), held.get('db.socket')?.kind]).toEqual([kinds, 'service-runs'])
+})

@@ -16,7 +16,7 @@ import { readyInstancesOf, silentInstancesOf, startAfterOf } from '../registry/r
 import type { AtMostOneClaims } from './claims.ts'
 import { type DataWriters, findDataInUse } from './data-writers.ts'
 import { transferPauseOf, unitsToPause } from './pauses.ts'
-import { startHoldOf, suspendedTriggers } from './quiesce.ts'
+import { isRunningHere, startHoldOf, suspendedTriggers } from './quiesce.ts'
 import { installWantedBy, isTriggerUnit, pulledInUnits } from './unit-dependencies.ts'
 
 /** The planner's `reload` is a daemon-reload; `reload-unit` runs a unit's `ExecReload=`. */
@@ -138,7 +138,8 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
     held.set(unit, { kind: 'service-runs', text, about: service })
     const isLeaving = steps.some((step) => step.unit === service && (step.kind === 'unload' || step.kind === 'stop'))
     steps = steps.filter((step) => !(isStartOrRestart(step) && (step.unit === unit || step.unit === service)))
-    if (isLeaving || runtime.activeState === 'deactivating') continue
+    const endsByItself = runtime.activeState === 'deactivating' || isRunningHere(input, service)
+    if (isLeaving || endsByItself) continue
     steps = [...steps, { kind: 'stop', unit: service, reason: `${unit} has to listen before its service runs` }]
   }
   return { steps, held }
