@@ -65,7 +65,7 @@ async function expectWait(jobs: Jobs, { files = {}, line }: Change, isMade: () =
   expect(before).toHaveLength(1)
   jobs.write(files)
   const { text } = await jobs.type(line, 1000)
-  expect(text, 'the preview').toMatch(/The job job.service is running on m\d|waits for the running job job.service/)
+  expect(text, 'the preview').toMatch(/[Tt]he job job.service is running on m\d|waits for the running job job.service/)
   await advance(jobs.world, 8000)
   expect([jobs.runs(), await isMade()], text).toEqual([before, false])
   expect((await jobs.type('status')).text).toMatch(/the job job.service is running on m\d/)
@@ -203,6 +203,65 @@ describe('the run of a timer', () => {
     expect(await jobs.type('move job')).toMatchObject({ exit: 0 })
     expect((await jobs.type('list-timers --state failed')).text).toContain('job.timer')
     expect((await jobs.type('status')).text).toMatch(/job.service failed on m1 at .*status 7/)
+  })
+})
+
+describe('a job on another machine that depends on a unit', () => {
+  async function withDependentJob() {
+    const db = (...lines: string[]) => service(...lines, '[X-Fleet]', 'MinReadySec=0', 'Conflicts=job.*')
+    const files = {
+      'a/db.service': db(),
+      'a/job.service': oneshot('[X-Fleet]', 'StartAfter=db.service'),
+      'a/job.timer': timer,
+    }
+    const jobs = await runningTimerJob(files, 'apply a/')
+    const { client, machines } = jobs.world.cluster
+    const invocations = () => machines.map(({ systemd }) => systemd.runtimeOf('db.service')?.invocationId).join()
+    const before = invocations()
+    jobs.write({ 'a/db.service': db('Nice=1') })
+    const home = (await client.getUnit('db.service'))?.machineId ?? ''
+    return { ...jobs, home, isStopped: async () => invocations() !== before }
+  }
+
+  it.each(['apply a/', 'move db', 'drain $HOME', 'reboot $HOME', 'restart db'])(
+    'is named by "%s", which waits for it',
+    async (line) => {
+      const jobs = await withDependentJob()
+      const typed = line.replace('$HOME', jobs.home)
+      if (line !== 'restart db')
+        expect((await jobs.type(`${typed} --dry-run`)).text).toMatch(
+          /The job job.service is running|running job job.service/,
+        )
+      await expectWait(jobs, { line: typed }, jobs.isStopped)
+    },
+  )
+
+  it('holds up a restart that another client orders', async () => {
+    const { world, isStopped, finish, results } = await withDependentJob()
+    await world.cluster.client.order('db.service', { kind: 'restart' })
+    await advance(world, 8000)
+    expect(await isStopped()).toBe(false)
+    await finish()
+    await advance(world, 8000)
+    expect([await isStopped(), await results()]).toEqual([true, ['success']])
+  })
+
+  it.each(['restart --force db', 'stop db'])('does not hold up "%s"', async (line) => {
+    const jobs = await withDependentJob()
+    expect(await jobs.type(line)).toMatchObject({ exit: 0 })
+    expect(jobs.runs()).toHaveLength(1)
+  })
+
+  it('gets its timer back after a restart of that unit', async () => {
+    const jobs = await withDependentJob()
+    await jobs.finish()
+    expect([(await jobs.type('restart db')).exit, await jobs.isStopped()]).toEqual([0, true])
+    await advance(jobs.world)
+    const [listed] = JSON.parse((await jobs.type('list-timers --output json')).text)
+    expect([(await jobs.systemd()).runtimeOf('job.timer')?.activeState, listed.last]).toEqual([
+      'active',
+      expect.any(String),
+    ])
   })
 })
 

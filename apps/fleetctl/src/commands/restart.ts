@@ -25,7 +25,7 @@ import { confirmUnits, inactiveText } from '../shared/confirm-units.ts'
 const restartFlags = {
   ...confirmationFlags,
   ...blockFlags,
-  force: booleanFlag({ help: 'Do not count instances that are unavailable already against MaxUnavailable=' }),
+  force: booleanFlag({ help: 'Do not wait for running jobs, nor for instances that are unavailable already' }),
   output: outputFlag,
 }
 

@@ -1,11 +1,12 @@
 /**
  * Restarts units group by group, until the first failure. The leader restarts several instances of a group, or a global
- * unit, in steps. A single unit gets an order.
+ * unit, in steps, and also a unit that jobs depend on. Any other unit gets an order.
  */
 import type { FleetUnit } from '@cluster/fleet-api'
 import { groupBy } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
+import { jobQueriesOf } from '../cluster/running-jobs.ts'
 import { conflictReason, type OpsContext } from '../context.ts'
 import type { OperationEvents, RestartEvent } from '../events.ts'
 import { storedUnitSource, type UnitSource } from '../files/unit-source.ts'
@@ -20,7 +21,7 @@ export type RestartOptions = {
   readonly timeoutMs?: number | undefined
   /** Names of units to skip silently unless they are running, such as the matches of a pattern. */
   readonly onlyIfRunning?: ReadonlySet<string> | undefined
-  /** Instances that are unavailable already do not count against a budget. */
+  /** Instances that are unavailable already do not count against a budget, and running jobs are not waited for. */
   readonly isForced?: boolean | undefined
   /** The file that failure reasons should cite. Default: the stored text. */
   readonly sourceOf?: ((unit: FleetUnit) => UnitSource) | undefined
@@ -55,7 +56,7 @@ export async function* restartUnits(
       const statesBefore = states.filter((state) => state.name === name)
       return { name, options, stored, isGlobal: isGlobalUnit(name, options), source: sourceOf(stored), statesBefore }
     })
-    if (needsSteps(units, given)) {
+    if (needsSteps(units, given) || (await concernsJobs(context, units))) {
       if (yield* restartInSteps(context, units, later, { timeoutMs, isForced })) continue
       return false
     }
@@ -101,6 +102,18 @@ function needsSteps(units: readonly RestartingUnit[], given: readonly FleetUnit[
   const areSeveral =
     units.length > 1 || units.some(({ name, isGlobal, stored }) => isRunning(stored) && (isGlobal || hasSibling(name)))
   return areSeveral && states.length > 0
+}
+
+/** Whether the leader has to ask jobs of the units' application first. A step shows that wait, and can be forced. */
+async function concernsJobs({ fleet, signal }: OpsContext, batch: readonly RestartingUnit[]): Promise<boolean> {
+  const launched = batch.filter(({ stored }) => isRunning(stored) && stored.targetState === 'launched')
+  const applications = launched.length === 0 ? [] : await fleet.listApplications(signal)
+  const groups = new Set(applications.flatMap((each) => each.groups).map(({ name }) => name))
+  if (!launched.some(({ name }) => groups.has(groupOf(name)))) return false
+  const units = new Map((await fleet.listUnits(signal)).map((unit) => [unit.name, unit]))
+  const states = launched.flatMap(({ statesBefore }) => statesBefore ?? [])
+  const { concernsOtherJobs } = jobQueriesOf({ units, states, applications })
+  return launched.some(({ name }) => concernsOtherJobs(name))
 }
 
 /** Sends all requests before it waits, so that the restart does not depend on this client. */

@@ -95,7 +95,7 @@ export function checkDependentJobs(observation: Observation, server: Process): v
   )
   if (job === undefined || server.isFaulty || !isConnected(observation, findMachine(observation, server.machine)))
     return
-  const commands = commandsSince(observation, server.startMs, 'stop', 'unload', 'destroy', 'restart', 'start', 'submit')
+  const commands = commandsSince(observation, server.startMs, 'stop', 'unload', 'destroy', 'start', 'submit')
   const isNamed = commands.some((command) => affects(observation, command, server))
   const isForced = observation.commands.some(({ argv }) => argv.includes('--force'))
   if (!isNamed && !isForced)

@@ -8,6 +8,7 @@ import { runsWithBudget } from '@cluster/scheduler/internal'
 import { canReload } from '@cluster/unit-manager'
 import { orderTtlSeconds } from '../registry/api-writes.ts'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
+import { jobQueriesOf } from '../registry/job-queries.ts'
 import { nextOrderId } from '../registry/order-id.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RouteHandler } from './context.ts'
@@ -19,7 +20,7 @@ import { lookUpUnit, requireReadableUnit, unitNotFoundReply } from './units.ts'
 const attemptsMax = 10
 
 export const postUnitCommand: RouteHandler<'order'> = async (
-  { registry, nowMs },
+  { registry, readView, nowMs },
   { name, input, signal, noteChange, noteRequest },
 ) => {
   noteChange(input.kind)
@@ -33,8 +34,11 @@ export const postUnitCommand: RouteHandler<'order'> = async (
     const { kind, machineId: machine } = input
     const id = nextOrderId(name, stored, nowMs())
     const hasCancelledStop = kind === 'restart' && (await cancelPendingStop(registry, stored, unit))
-    if (restartsWholeGroup(input, unit))
-      return (await storeRequest(registry, name, { kind: 'restart', order: id })) ?? id
+    // Only the leader can ask the jobs of an application, so it gives the order when they have confirmed.
+    const mayCutJobsOff = kind === 'restart' && unit.targetState === 'launched' && stored.records.owner.has(name)
+    const asksJobs = mayCutJobsOff && jobQueriesOf(await readView(1, signal)).concernsOtherJobs(name, machine)
+    if (asksJobs || restartsWholeGroup(input, unit))
+      return (await storeRequest(registry, name, { kind: 'restart', machine, order: id })) ?? id
     const key = registry.api.keys.order(name, machine)
     const before = stored.orders.get(name)?.find((other) => other.machine === machine)
     const order = { id, kind, whileLaunched: hasCancelledStop || unit.targetState === 'launched' || undefined }

@@ -148,9 +148,13 @@ function openBudgets(round: Round, input: AdmissionInput, steps: readonly Step[]
   }
 }
 
-/** Whether a step waits for jobs. `restart` names what it ends, and an instance without a machine stops nothing. */
-export const needsHandshake = ({ instance, step, isForced }: Candidate): boolean =>
-  !isForced && step.cause.kind !== 'restart' && instance.machine !== undefined
+/** Whether a step waits for jobs. An instance without a machine stops nothing. */
+export const needsHandshake = ({ instance, isForced }: Candidate): boolean =>
+  !isForced && instance.machine !== undefined
+
+/** Whether a step need not wait for this job: a backup is itself a job of its set, and `restart` names what it ends. */
+export const isOwnJob = ({ cause, unit }: Step, job: string): boolean =>
+  (cause.kind === 'backup' && isBackupUnit(job)) || (cause.kind === 'restart' && job === unit)
 
 /** The jobs that a step would cut off. */
 function jobsInTheWay({ cluster }: Round, candidate: Candidate, interrupts: readonly string[]) {
@@ -158,8 +162,7 @@ function jobsInTheWay({ cluster }: Round, candidate: Candidate, interrupts: read
   if (!needsHandshake(candidate)) return []
   const moved = movesCompanions ? cluster.companionsOf(step.unit) : []
   const jobs = jobsStoppedWith(cluster, [step.unit, ...interrupts, ...moved], instance.machine)
-  // A backup is itself a job of its set.
-  return step.cause.kind === 'backup' ? jobs.filter(({ unit }) => !isBackupUnit(unit)) : jobs
+  return jobs.filter(({ unit }) => !isOwnJob(step, unit))
 }
 
 /**

@@ -7,7 +7,7 @@ import { assert } from '@cluster/prelude'
 import type { Application } from '../application.ts'
 import { unavailableLimit } from '../budget.ts'
 import { groupOf, type Step } from '../steps.ts'
-import { type AdmissionInput, type Candidate, needsHandshake, stepsMax } from './admission.ts'
+import { type AdmissionInput, type Candidate, isOwnJob, needsHandshake, stepsMax } from './admission.ts'
 import { applicationStates } from './application-context.ts'
 import { deferForJobs, jobsAmong } from './handshake.ts'
 import { isStopped } from './instances.ts'
@@ -33,10 +33,12 @@ export function assertBudgetKept({ group, instances, spares, steps }: AdmissionI
 /** The agents have acknowledged a stored request for each job that a step interrupts, unless the step may end jobs. */
 export function assertAcknowledged({ cluster }: Round, group: string, admitted: readonly Candidate[]): void {
   const { quiesce = [] } = { ...cluster.steps(group) }
-  const asking = admitted.filter(needsHandshake).filter(({ step }) => step.cause.kind !== 'backup')
-  for (const { unit: name, machine = '', interrupts = [] } of asking.map(({ step }) => step)) {
+  for (const { step } of admitted.filter(needsHandshake)) {
+    const { unit: name, machine = '', interrupts = [] } = step
     if (cluster.machine(machine).status === 'lost') continue
-    for (const { unit } of jobsAmong(cluster, [name, ...interrupts], machine)) {
+    for (const { unit } of jobsAmong(cluster, [name, ...interrupts], machine).filter(
+      (job) => !isOwnJob(step, job.unit),
+    )) {
       const requests = quiesce.filter((request) => request.unit === unit)
       assert(
         requests.some((request) => cluster.isAcknowledged(request, machine)),
