@@ -25,7 +25,7 @@ const runs = async (): Promise<readonly number[]> =>
     ['m1', 'm2'].map(async (name) => Number(await cluster.sh(name, 'touch /var/runs; wc -l < /var/runs'))),
   )
 
-it('an update and a move cut off no run of a timer that elapses at every moment', async () => {
+it('an update, a restart and a move cut off no run of a timer that elapses at every moment', async () => {
   // Each run notes its beginning and its end, and the next one begins 50 ms later.
   const write = (version: number): string => `mkdir -p busy
     printf '[Service]\\nExecStart=/bin/sleep 100${version}\\n[X-Fleet]\\nMinReadySec=1\\n' > busy/db.service
@@ -35,6 +35,7 @@ it('an update and a move cut off no run of a timer that elapses at every moment'
     Promise.all(['m1', 'm2'].map(async (name) => Number(await cluster.sh(name, `touch ${file}; wc -l < ${file}`))))
   await sh('fleetctl cordon node1')
   for (const version of [1, 2, 3]) await sh(`${write(version)}; fleetctl apply --yes busy/; sleep 1`)
+  await sh('fleetctl restart db; sleep 1; fleetctl restart db')
   await sh('fleetctl uncordon node1; fleetctl drain --yes node2; fleetctl uncordon node2')
   await until(() => count('/var/ended'), { what: 'runs on both machines', is: (counts) => !counts.includes(0) })
   await sh('rm busy/tick.*; fleetctl apply --yes --prune busy/')
