@@ -136,6 +136,7 @@ export const systemSuites = [
     'docker',
     'exec',
     'files',
+    'hostile-data',
     'image-digests',
     'local-images',
     'name-docker',
