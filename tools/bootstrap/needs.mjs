@@ -90,7 +90,7 @@ export const needs = {
     bin: `${programCache}/etcd-trixie/usr/bin`,
   },
   'etcd-e2e': { seconds: 75, obstacles: needsDebian, install: ensureEtcdE2e, bin: `${etcdE2eFolder}/bin` },
-  restic: fromDebian(5, ['restic'], ['restic']),
+  restic: fromDebian(5, ['restic', 'setcap'], ['restic', 'libcap2-bin']),
   chromium: fromDebian(50, ['chromium'], ['chromium']),
   patroni: fromDebian(40, ['patroni', 'pg_ctlcluster'], ['patroni', 'python3-etcd', 'postgresql']),
   kubernetes: fromCondaForge(40, 'kube-apiserver', 'kubernetes-server=1.34'),

@@ -178,6 +178,13 @@ module.exports = {
       to: { path: builtin('child_process') },
     },
     {
+      name: 'backup-knows-only-its-ports',
+      comment: 'restic and systemd reach the program through its context, so that its tests need neither',
+      severity: 'error',
+      from: { path: '^libs/internal/backup/src/(?!adapters/|index\\.ts$)', pathNot: tests },
+      to: { path: '^libs/internal/backup/src/adapters/(?!command\\.ts$)' },
+    },
+    {
       name: 'only-linux-net-knows-ffi',
       severity: 'error',
       from: allBut('libs/internal/linux-net'),

@@ -235,6 +235,7 @@ export const systemSuites = [
     needs: ['kubernetes', 'etcd35'],
     files: systemFiles('tools/conformance', 'kubernetes-move'),
   },
+  { name: 'restic', needs: ['lab', 'restic'], files: systemFiles('libs/internal/backup', 'restic') },
   { name: 'v3-clients', needs: ['patroni', 'traefik'], files: systemFiles('tools/conformance', 'v3-clients') },
 
   {

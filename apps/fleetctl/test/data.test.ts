@@ -3,7 +3,7 @@ import { createFleetOps } from '@cluster/fleet-ops/internal'
 import { expect, it } from 'vitest'
 import { type BackupWorld, database, openBackupWorld, serviceText } from './backup-world.ts'
 import { fleetctlWith } from './run-fleetctl.ts'
-import { advance, first, fleetctlIn, second, third } from './world.ts'
+import { advance, first, fleetctlIn, second, third, worldAround } from './world.ts'
 
 const job = 'fleet-backup-db.service'
 const place = 'state:shop'
@@ -461,4 +461,27 @@ it('a program backs up, moves and restores data', async () => {
   await expect(wait(ops.drain([third], { movesData: true }))).rejects.toMatchObject({
     code: 'fleet-ops/transfer-failed',
   })
+})
+
+it('machine revoke names the snapshots of that machine, and not those of another home', async () => {
+  const { cluster, succeed } = await openShop()
+  await succeed('move --yes --with-data db m3')
+  await succeed('data backup db')
+  async function revoke(machineId: string): Promise<string | undefined> {
+    const certificates = [
+      { machineId, role: 'agent', notAfter: '2030-01-01', isOverdue: false, hasCurrentCrl: true } as const,
+    ]
+    const world = worldAround(cluster, {
+      ...cluster.client,
+      authority: async () => ({ fingerprint: '', isRotating: false, revoking: [], certificates }),
+      revokeMachine: async () => 'done',
+    })
+    const { stderr } = await fleetctlIn(world, ['machine', 'revoke', '--yes', '--timeout', '1', machineId])
+    return /can have forged them.*\n {2}db\.service: (.*)/.exec(stderr)?.[1]
+  }
+  expect([await revoke(first), await revoke(second), await revoke(third)]).toEqual([
+    undefined,
+    '00000003 00000001',
+    '00000004',
+  ])
 })

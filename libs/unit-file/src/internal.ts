@@ -10,7 +10,14 @@ export { checkRequirements } from './fleet/check-requirements.ts'
 export { findApplyOnlySettings } from './fleet/check-settings.ts'
 export { checkStandaloneUnit } from './fleet/check-unit.ts'
 export { containerNameAsPort, findNamedContainers } from './fleet/container-names.ts'
-export { type DataPlace, dataKey, dataName, findSharedInstanceData, unnamedDataName } from './fleet/data-places.ts'
+export {
+  type DataPlace,
+  dataKey,
+  dataName,
+  findKeysFollowedByRoot,
+  findSharedInstanceData,
+  unnamedDataName,
+} from './fleet/data-places.ts'
 export { type DataPolicy, dataPolicyOf } from './fleet/data-policy.ts'
 export { describeUnit, mayBeSkipped, runsToCompletion, type UnitContainer } from './fleet/describe-unit.ts'
 export {

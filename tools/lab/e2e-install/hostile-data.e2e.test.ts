@@ -56,7 +56,7 @@ afterAll(() => cluster?.[Symbol.asyncDispose]())
 it('a service that swaps the staging directory inside its mount point makes root write nothing elsewhere', async () => {
   await sh('m2', 'touch /run/attack')
   const restored = await attempt(cluster, 'fleetctl data restore --yes vault node2')
-  await sh('m2', 'rm /run/attack; ls -d /var/lib/vault/taken-*')
+  await sh('m2', 'rm /run/attack')
   expect(await sh('m2', 'find /etc/systemd/system -name x.conf')).toBe('')
   expect(restored).toEqual({ code: 1, output: expect.stringMatching(/was moved or replaced during the restore/) })
   expect(await attempt(cluster, 'fleetctl data restore --yes vault node2')).toMatchObject({ code: 0 })
@@ -65,7 +65,9 @@ it('a service that swaps the staging directory inside its mount point makes root
 it("a snapshot whose place is a link to fleetd's keys is refused, and the unit stays at its home", async () => {
   const id = await forge('ln -s /var/lib/fleet vault')
   const restored = await attempt(cluster, `fleetctl data restore --yes --timeout 60 --snapshot ${id} vault node3`)
-  expect(await sh('m3', 'find /var/lib -maxdepth 1 "(" -name vault -o -name ".fleet-restore-*" ")" -printf "%p %l"')).toBe('')
+  expect(
+    await sh('m3', 'find /var/lib -maxdepth 1 "(" -name vault -o -name ".fleet-restore-*" ")" -printf "%p %l"'),
+  ).toBe('')
   expect(restored).toEqual({ code: 1, output: expect.stringMatching(/state:vault is a link.*home is still node2/s) })
   await sh('m2', 'systemctl is-active vault')
 })
@@ -91,7 +93,9 @@ it("a backup does not follow a link to fleetd's directory, and does follow root'
 })
 
 it('machine revoke names the snapshots that the machine has made', async () => {
-  const newest = /\b[0-9a-f]{8}\b/.exec(await sh('m3', 'journalctl -o cat -u fleet-backup-vault | grep Saved | tail -n 1'))
+  const newest = /\b[0-9a-f]{8}\b/.exec(
+    await sh('m3', 'journalctl -o cat -u fleet-backup-vault | grep Saved | tail -n 1'),
+  )
   const { output } = await attempt(cluster, 'fleetctl machine revoke --yes node3')
   expect(output).toMatch(new RegExp(`can have forged.*vault\\.service: .*${newest?.[0]}`, 's'))
 })

@@ -26,7 +26,7 @@ import {
 } from '../print/messages.ts'
 import { defineLocalSubcommand, machineFlags, setUp } from '../setup/local-command.ts'
 import { describeExposedSecrets } from '../shared/exposed-secrets.ts'
-import { describeHomesOn } from '../shared/homes.ts'
+import { describeHomesOn, describeSnapshotsOf } from '../shared/homes.ts'
 import { forget } from './machine-forget.ts'
 import { label } from './machine-label.ts'
 
@@ -67,7 +67,10 @@ async function revokeAndReport(
     role === 'member' && ids.includes(machineId) ? machineId : [],
   )
   // After the wait, because a machine can get further grants until the store refuses it.
-  const exposed = await describeExposedSecrets(context, { ids, names: namesOf(ids), hasMember: members.length > 0 })
+  const exposed = [
+    ...(await describeExposedSecrets(context, { ids, names: namesOf(ids), hasMember: members.length > 0 })),
+    ...(await describeSnapshotsOf(context, ids, namesOf(ids))),
+  ]
   if (!isDone)
     return printErrorLines(
       context,
@@ -100,7 +103,7 @@ const revoke = defineFleetSubcommand('machine', {
   description:
     'For a machine that was stolen or is gone: all others refuse its certificate within seconds, its units move, and what it\n' +
     'has left in the store is removed. Name it by its host name, its ID, or the address in its certificate.\n' +
-    'It prints the secrets that the machine has ever had, with the commands to change them.',
+    'It prints the secrets that the machine has ever had, with the commands to change them, and its snapshots.',
   examples: [
     { line: 'fleetctl machine revoke m3', about: 'This machine' },
     { line: 'fleetctl machine revoke --token 9f3a01c2', about: 'All that joined with a leaked token' },

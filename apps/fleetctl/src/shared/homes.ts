@@ -17,7 +17,7 @@ import {
   unprotectedText,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
-import { escapeControlCharacters } from '@cluster/prelude'
+import { describeError, escapeControlCharacters } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
 
 /** The lines that name the units whose home is one of these machines, and the way out. Call it before they are removed. */
@@ -39,6 +39,30 @@ export async function describeHomesOn(
       ...unsaved.map((unit) => `  ${leaveDataCommand(unit)}`),
     ]
   })
+}
+
+/** The lines that name the snapshots of these machines. A failed read gives a note instead of an error. */
+export async function describeSnapshotsOf(
+  { fleet, signal }: FleetContext,
+  ids: readonly string[],
+  names: string,
+): Promise<readonly string[]> {
+  try {
+    const { backups = [] } = await fleet.listHomes(signal)
+    const lines = backups.flatMap(({ unit, reporters }) => {
+      const made = ids.flatMap((id) => reporters?.[id] ?? [])
+      return made.length === 0 ? [] : `  ${unit}: ${made.map((id) => id.slice(0, 8)).join(' ')}`
+    })
+    if (lines.length === 0) return []
+    return [
+      `These snapshots are from ${names}. A thief can have forged them, and can add others until the repository has new keys:`,
+      ...lines,
+      'After a theft, restore with --snapshot and one from before it; see: fleetctl data list --snapshots',
+    ]
+  } catch (error) {
+    signal.throwIfAborted()
+    return [`The snapshots from ${names} cannot be listed: ${describeError(error).join(': ')}`]
+  }
 }
 
 /** Returns a function that says where a unit has its data, for `status UNIT`. It reads the cluster once, if at all. */

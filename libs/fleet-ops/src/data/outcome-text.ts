@@ -127,13 +127,14 @@ export function renderFailedTransfer(unit: string, transfer: DataTransfer): Line
 
 export function renderTransferOutcome(outcome: TransferOutcome): Lines {
   const { unit, copies } = outcome.backup
-  const { kind, to, snapshot, skipped = [], sinceMs: nowMs } = outcome.transfer
+  const { kind, to, snapshot, skipped = [], stripped = [], sinceMs: nowMs } = outcome.transfer
   const arrived =
     kind === 'move'
       ? `${unit} has moved to ${to} with its data`
       : `${unit} is restored on ${to}${snapshot ? ` from ${describeSnapshot(snapshot, nowMs)}` : ''}`
   const notes = present(
     skipped.length > 0 && `not in the snapshot: ${skipped.join(', ')}`,
+    stripped.length > 0 && `not restored, because a snapshot gives no privileges: ${stripped.join(', ')}`,
     copies.length > 0 && 'earlier copies of the data are kept; see: fleetctl data list',
   )
   switch (outcome.kind) {

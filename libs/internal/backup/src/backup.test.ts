@@ -4,9 +4,9 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   rmSync,
   statSync,
-  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -19,7 +19,7 @@ import { parseResticEnvironment } from './environment-file.ts'
 import { classifyResticError } from './failure.ts'
 import { jobFiles, writeJson } from './job-files.ts'
 import { findObstacle, unitsToRestart } from './pause.ts'
-import { hasFiles, resolveLinks } from './places.ts'
+import { hasFiles } from './places.ts'
 import { expiredSnapshots, parentFor, type StoredSnapshot, snapshotsOfSet, tagsOf } from './snapshots.ts'
 import { mountOf, parseMounts, storageOfVolume } from './storage.ts'
 import { planSwap, takeSwapStep } from './swap.ts'
@@ -39,7 +39,7 @@ const set: BackupSet = {
 
 /** A directory with these files; a name that ends with a slash is a directory. */
 function directoryWith(files: Readonly<Record<string, string>>): string {
-  const root = resolveLinks(mkdtempSync(join(tmpdir(), 'fleet-data-')))
+  const root = realpathSync(mkdtempSync(join(tmpdir(), 'fleet-data-')))
   onTestFinished(() => rmSync(root, { recursive: true }))
   for (const [name, text] of Object.entries(files)) {
     mkdirSync(name.endsWith('/') ? join(root, name) : dirname(join(root, name)), { recursive: true })
@@ -183,12 +183,6 @@ describe('places', () => {
     const line = (path: string, type: string) => `1 1 0:1 / ${path} rw shared:1 - ${type} source rw\n`
     const mounts = parseMounts(line('/', 'ext4') + line('/a\\040b', 'autofs') + line('/a\\040b', 'nfs4'))
     expect(['/a b/c', '/a bc'].map((path) => mountOf(path, mounts)?.type)).toEqual(['nfs4', 'ext4'])
-  })
-
-  it('follows the link of a dynamic user, also while its target is set aside', () => {
-    const root = directoryWith({ 'private/': '' })
-    symlinkSync('private/db', `${root}/db`)
-    expect(resolveLinks(`${root}/db`)).toBe(`${root}/private/db`)
   })
 
   it('directories, excluded files and old copies do not count as files', () => {

@@ -44,7 +44,10 @@ export type Repository = {
   readonly save: (call: RepositoryCall, request: SaveRequest) => Promise<SavedSnapshot | undefined>
   /** The sizes of these paths of a snapshot. A path that it lacks has no entries. */
   readonly measure: (call: RepositoryCall, id: string, paths: readonly string[]) => Promise<Map<string, PlaceSize>>
-  /** Writes `path` of a snapshot to `target` + `path`. Throws `no-space` if that fills the disk. */
+  /**
+   * Writes `path` of a snapshot to `target` + `path`, and nothing outside the directory `target`, whatever links the
+   * snapshot has. Throws `no-space` if that fills the disk.
+   */
   readonly restore: (call: RepositoryCall, id: string, path: string, target: string) => Promise<void>
   /** Checks the structure of the whole repository, without a lock. Throws `damaged`. */
   readonly check: (call: RepositoryCall) => Promise<void>
@@ -61,8 +64,11 @@ export type Repository = {
 }
 
 export type SaveRequest = {
-  /** Paths of the machine, and their paths in the snapshot. Without `from`, the snapshot has an empty directory. */
-  readonly sources: readonly { readonly from?: string; readonly to: string }[]
+  /**
+   * Paths of the machine, and their paths in the snapshot. Without `from`, the snapshot has an empty directory. No link
+   * below `from` is followed, nor below `mounts`, which are the mount points inside it, relative to it.
+   */
+  readonly sources: readonly { readonly from?: string; readonly to: string; readonly mounts?: readonly string[] }[]
   /** Patterns of paths in the snapshot, in which `*` stays within a name and a backslash escapes. */
   readonly excludes: readonly string[]
   readonly tags: readonly string[]

@@ -1,7 +1,8 @@
 /** Finds out on which machine a repository is, because a backup on the disk of its data is lost with that disk. */
+import { realpathSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { tryOrUndefined } from '@cluster/prelude'
 import type { BackupResult } from '@cluster/rollout'
-import { resolveLinks } from './places.ts'
 import type { DataContext } from './ports.ts'
 import { mountOf, whyNotLocal } from './storage.ts'
 
@@ -20,7 +21,8 @@ export async function locateRepository(context: DataContext): Promise<NonNullabl
   const { host: machine, repository } = context
   const { path, host } = parseRepositoryAddress(repository.address(context))
   if (path !== undefined) {
-    const type = mountOf(resolveLinks(machine.root + resolve('/', path)), machine.mounts())?.type ?? ''
+    const directory = machine.root + resolve('/', path)
+    const type = mountOf(tryOrUndefined(() => realpathSync(directory)) ?? directory, machine.mounts())?.type ?? ''
     return { isLocal: !whyNotLocal(type)?.includes('network'), addresses: [] }
   }
   const addresses = host === undefined ? [] : (await machine.resolve(host)).slice(0, 16)

@@ -1,8 +1,17 @@
 /** Restores a snapshot beside the places of a set, and then puts it in their place. */
-import { closeSync, existsSync, fsyncSync, lstatSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
+import {
+  existsSync,
+  fstatSync,
+  fsyncSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  type Stats,
+  statSync,
+} from 'node:fs'
 import { dirname, join } from 'node:path'
-import { ensureDirectory } from '@cluster/fs'
 import { groupBy } from '@cluster/prelude'
 import type { DataTaskResult, Snapshot } from '@cluster/rollout'
 import * as v from 'valibot'
@@ -10,6 +19,8 @@ import { DataFailureError, noSpace } from './failure.ts'
 import { filesOf, readJson, writeJson } from './job-files.ts'
 import { createVolume, excludeHint, findPlaces, type KnownVolumes, type LocalPlace } from './places.ts'
 import type { DataContext, PlaceSize } from './ports.ts'
+import { ifPresent, inspect, isRoots, type Opened, openDirectory, removeTree, withEntry } from './safe-path.ts'
+import { secureCopy } from './secure-copy.ts'
 import { type StoredSnapshot, toSnapshot } from './snapshots.ts'
 import { planSwap, stagingDirectoryOf, swapStepSchema, takeSwapStep } from './swap.ts'
 
@@ -26,6 +37,7 @@ const journalSchema = v.object({
   steps: v.array(swapStepSchema),
   setAside: names,
   skipped: names,
+  stripped: v.optional(names, []),
 })
 
 type Journal = v.InferOutput<typeof journalSchema>
@@ -38,30 +50,27 @@ const readJournal = (context: DataContext) => v.parse(v.optional(journalSchema),
 function writeJournal(context: DataContext, journal: Journal): Journal {
   const path = filesOf(context).journal
   writeJson(path, journal, { fsync: true })
-  syncDirectories([dirname(path), dirname(dirname(path))])
+  syncDirectories([dirname(path), dirname(dirname(path))].map((directory) => realpathSync(directory)))
   return journal
 }
 
 function syncDirectories(paths: readonly string[]): void {
-  for (const path of new Set(paths.filter((each) => existsSync(each)))) {
-    const descriptor = openSync(path, 'r')
-    try {
-      fsyncSync(descriptor)
-    } finally {
-      closeSync(descriptor)
-    }
+  for (const path of new Set(paths)) {
+    using directory = ifPresent(() => openDirectory(path))
+    if (directory !== undefined) fsyncSync(directory.descriptor)
   }
 }
 
-const removeAll = async (directories: readonly string[]): Promise<void> =>
-  void (await Promise.all(directories.map((path) => rm(path, { recursive: true, force: true }))))
+function removeAll(directories: readonly string[]): void {
+  for (const directory of directories) removeTree(directory)
+}
 
 /** Deletes what an earlier task has staged, unless its swap has begun: only `install` may finish that. */
 async function discardStaging(context: DataContext): Promise<void> {
   const journal = readJournal(context)
   if (journal === undefined || journal.state === 'swapping') return
   if (journal.state === 'staged') writeJournal(context, { ...journal, state: 'staging' })
-  await removeAll(journal.directories)
+  removeAll(journal.directories)
   rmSync(filesOf(context).journal)
 }
 
@@ -83,7 +92,7 @@ async function findTargets(context: DataContext, notes: RestoreNotes): Promise<r
       new DataFailureError({ kind: 'place-unsupported', text: `on ${context.hostName}, ${place.name} ${reason}`, hint })
     if (place.kind === 'no-volume') throw refuse('cannot be created', 'create the volume by hand')
     if (place.kind === 'skipped') throw refuse(place.reason, `name another machine, or ${excludeHint(place.name)}`)
-    const mount = place.isMountPoint && !statSync(place.path).isDirectory() ? place.path : place.mounts[0]
+    const mount = place.isMountPoint && !inspect(place.path)?.isDirectory() ? place.path : place.mounts[0]
     if (mount !== undefined)
       throw refuse(`has a mount at ${mount}, which a restore cannot replace`, `unmount it, or ${excludeHint(mount)}`)
   }
@@ -126,47 +135,95 @@ export async function checkRestore(
 }
 
 const stagedCopyOf = (place: LocalPlace): string => join(stagingDirectoryOf(place), place.snapshotPath)
-const isStaged = (place: LocalPlace): boolean => lstatSync(stagedCopyOf(place), { throwIfNoEntry: false }) !== undefined
+const isStaged = (place: LocalPlace): boolean => inspect(stagedCopyOf(place)) !== undefined
+
+/** Whether only root can enter a directory. Whoever owns the one above it can still rename it, and put another in its place. */
+const isPrivate = (status: Stats | undefined): boolean =>
+  status?.isDirectory() === true && isRoots(status) && (status.mode & 0o077) === 0
+
+const replacedError = (directory: string): DataFailureError =>
+  new DataFailureError({
+    kind: 'failed',
+    text: `${directory} was moved or replaced during the restore`,
+    hint: 'a process that can write to its parent may be hostile: stop the units, and run the command again',
+  })
+
+function createStaging(directory: string): Opened {
+  withEntry(directory, (entry) => mkdirSync(entry, 0o700), 0o755)
+  const opened = ifPresent(() => openDirectory(directory))
+  if (opened && isPrivate(fstatSync(opened.descriptor)) && readdirSync(opened.pinned).length === 0) return opened
+  opened?.[Symbol.dispose]()
+  throw replacedError(directory)
+}
 
 /** Restores each place into a new directory, and flushes it. After a failure, nothing of that is left. */
 async function restoreBeside(context: DataContext, transfer: string, snapshot: string, notes: RestoreNotes) {
   await discardStaging(context)
   const targets = await findTargets(context, notes)
   const directories = targets.map(stagingDirectoryOf)
-  const begun = { transfer, snapshot, atMs: context.clock.nowMs(), directories, steps: [], setAside: [], skipped: [] }
-  writeJournal(context, { ...begun, state: 'staging' })
-  const stop = new AbortController()
-  const signal = AbortSignal.any([context.signal, stop.signal])
-  try {
-    await removeAll(directories)
-    for (const directory of directories) {
-      ensureDirectory(dirname(directory))
-      mkdirSync(directory, { mode: 0o700 })
-    }
-    let isRestoring = true
-    // The disk works while restic does, so that little is left to flush at the end.
-    const flushing = (async () => {
-      while (isRestoring) await Promise.all([context.host.flush(directories, signal), context.clock.sleep(50, signal)])
-    })()
-    const restores = targets.map((place) =>
-      context.repository.restore({ ...context, signal }, snapshot, place.snapshotPath, stagingDirectoryOf(place)),
-    )
-    const abortAll = (error: unknown): void => stop.abort(error)
-    void flushing.catch(abortAll)
-    await Promise.all(restores.map((restore) => restore.catch(abortAll)))
-    isRestoring = false
-    await Promise.all([flushing.catch(abortAll), context.host.flush(directories, signal)])
-    signal.throwIfAborted()
-    const lacking = targets.find((place) => notes.paths?.includes(place.snapshotPath) && !isStaged(place))
-    if (lacking !== undefined) throw new Error(`restic has restored nothing of ${lacking.name}`)
-  } catch (error) {
-    await discardStaging(context)
-    throw error
+  const begun = {
+    transfer,
+    snapshot,
+    atMs: context.clock.nowMs(),
+    directories,
+    steps: [],
+    setAside: [],
+    skipped: [],
+    stripped: [],
   }
-  const restored = targets.filter(isStaged)
+  writeJournal(context, { ...begun, state: 'staging' })
+  const held: Staging[] = []
+  const findMoved = () => held.find(({ place, opened }) => readlinkSync(opened.pinned) !== stagingDirectoryOf(place))
+  let restored: readonly LocalPlace[]
+  let stripped: string[]
+  try {
+    removeAll(directories)
+    for (const place of targets) held.push({ place, opened: createStaging(stagingDirectoryOf(place)) })
+    await fetchSnapshot(context, snapshot, held)
+    restored = targets.filter(isStaged)
+    const lacking = targets.find((place) => notes.paths?.includes(place.snapshotPath) && !restored.includes(place))
+    if (lacking !== undefined) throw new Error(`restic has restored nothing of ${lacking.name}`)
+    stripped = restored.flatMap((place) => secureCopy(place, stagedCopyOf(place)))
+    await context.host.flush(
+      held.map(({ opened }) => opened.pinned),
+      context.signal,
+    )
+    if (findMoved() !== undefined) throw new Error('the copy was checked under another name')
+  } catch (error) {
+    const moved = findMoved()
+    removeAll(held.map(({ opened }) => readlinkSync(opened.pinned)))
+    await discardStaging(context)
+    throw moved === undefined ? error : replacedError(stagingDirectoryOf(moved.place))
+  } finally {
+    for (const { opened } of held) opened[Symbol.dispose]()
+  }
   const all = await findPlaces(context, notes.volumes)
   const skipped = all.map(({ name }) => name).filter((name) => !restored.some((place) => place.name === name))
-  return { restored, journal: { ...begun, skipped, state: 'staged' } satisfies Journal }
+  return { restored, journal: { ...begun, skipped, stripped, state: 'staged' } satisfies Journal }
+}
+
+type Staging = { readonly place: LocalPlace; readonly opened: Opened }
+
+/** Restores all places at once. After a failure, it returns only when each restore has ended. */
+async function fetchSnapshot(context: DataContext, snapshot: string, held: readonly Staging[]): Promise<void> {
+  const stop = new AbortController()
+  const signal = AbortSignal.any([context.signal, stop.signal])
+  const abortAll = (error: unknown): void => stop.abort(error)
+  const directories = held.map(({ opened }) => opened.pinned)
+  let isRestoring = true
+  // The disk works while restic does, so that little is left to flush at the end.
+  const flushing = (async () => {
+    while (isRestoring && !signal.aborted)
+      await Promise.all([context.host.flush(directories, signal), context.clock.sleep(50, signal)])
+  })().catch(abortAll)
+  await Promise.all(
+    held.map(({ place, opened }) =>
+      context.repository.restore({ ...context, signal }, snapshot, place.snapshotPath, opened.pinned).catch(abortAll),
+    ),
+  )
+  isRestoring = false
+  await flushing
+  signal.throwIfAborted()
 }
 
 /** Restores a checked snapshot beside the places. Gives the names of the places that it lacks. */
@@ -182,7 +239,7 @@ export async function installSnapshot(
   transfer: string,
   snapshot: string,
   notes: RestoreNotes,
-): Promise<Pick<DataTaskResult, 'setAside' | 'skipped'>> {
+): Promise<Pick<DataTaskResult, 'setAside' | 'skipped' | 'stripped'>> {
   let earlier = readJournal(context)
   const wasSwapping = earlier?.state === 'swapping'
   const isOurs = earlier?.transfer === transfer && earlier.snapshot === snapshot
@@ -194,7 +251,7 @@ export async function installSnapshot(
       return writeJournal(context, { ...journal, state: 'installed' })
     })
   }
-  if (isOurs && earlier?.state === 'installed') return { setAside: earlier.setAside, skipped: earlier.skipped }
+  if (isOurs && earlier?.state === 'installed') return resultOf(earlier)
   const { restored, journal } =
     (isOurs && earlier?.state === 'staged' && (await findStaged(context, earlier, notes))) ||
     (await restoreBeside(context, transfer, snapshot, notes))
@@ -202,26 +259,39 @@ export async function installSnapshot(
   const plans = restored.map((place) => planSwap(place, stagedCopyOf(place)))
   const setAside = [...((wasSwapping && earlier?.setAside) || []), ...plans.flatMap((plan) => plan.setAside)]
   const steps = plans.flatMap((plan) => plan.steps)
-  await swap(context, writeJournal(context, { ...journal, state: 'swapping', steps, setAside }))
-  return { setAside, skipped: journal.skipped }
+  return resultOf(await swap(context, writeJournal(context, { ...journal, state: 'swapping', steps, setAside })))
 }
+
+const resultOf = ({ setAside, skipped, stripped }: Journal) => ({
+  setAside,
+  skipped,
+  stripped: stripped.length > 0 ? stripped.slice(0, 100) : undefined,
+})
 
 /** The staged places; `undefined` if one has been deleted or has moved since. */
 async function findStaged(context: DataContext, journal: Journal, notes: RestoreNotes) {
   const restored = (await findTargets(context, notes)).filter(({ name }) => !journal.skipped.includes(name))
   const isWhole = restored.length + journal.skipped.length === context.set.places.length && restored.every(isStaged)
-  return isWhole ? { restored, journal } : undefined
+  if (!isWhole || !restored.every((place) => isPrivate(inspect(stagingDirectoryOf(place))))) return undefined
+  // The units ran since the check, and one that can write beside the staging directory may have exchanged it.
+  for (const place of restored.filter(isStagingExposed)) secureCopy(place, stagedCopyOf(place))
+  return { restored, journal }
+}
+
+function isStagingExposed(place: LocalPlace): boolean {
+  const parent = inspect(dirname(stagingDirectoryOf(place)))
+  return place.isMountPoint || parent === undefined || !isRoots(parent) || (parent.mode & 0o022) !== 0
 }
 
 async function swap(context: DataContext, journal: Journal): Promise<Journal> {
   // A step whose source is missing counts as taken, so a deleted copy must not pass for an installed one.
-  const lost = journal.directories.find((directory) => !existsSync(directory))
-  if (lost !== undefined) throw new Error(`${lost} was deleted during the restore`)
+  const lost = journal.directories.find((directory) => !isPrivate(inspect(directory)))
+  if (lost !== undefined) throw new Error(`${lost} was deleted or replaced during the restore`)
   for (const step of journal.steps) takeSwapStep(step)
   syncDirectories(
     journal.steps.flatMap((step) => (step.kind === 'own' ? step.path : [dirname(step.to), dirname(step.from)])),
   )
   const installed = writeJournal(context, { ...journal, state: 'installed', steps: [] })
-  await removeAll(journal.directories)
+  removeAll(journal.directories)
   return installed
 }

@@ -135,6 +135,17 @@ export function openPlace(path: string): Opened {
   throw status.isSymbolicLink() ? untrustedLink(path) : new Error(`${path} is neither a directory nor a file`)
 }
 
+/** Opens each of the paths, and closes them all when `use` has ended. */
+export async function withOpened<Value>(
+  [path, ...others]: readonly string[],
+  openOne: (path: string) => Opened,
+  use: (pinned: readonly string[]) => Promise<Value>,
+): Promise<Value> {
+  if (path === undefined) return use([])
+  using opened = openOne(path)
+  return await withOpened(others, openOne, (pinned) => use([opened.pinned, ...pinned]))
+}
+
 /** An entry that `walk` has found. */
 export type Entry = {
   /** Its path from the top of the walk, which itself has the empty one. Bytes that are not UTF-8 are replaced. */

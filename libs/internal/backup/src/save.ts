@@ -1,12 +1,12 @@
 /** The passes of a backup or a move: which places they cover, and how each becomes a snapshot. */
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { isPathWithin } from '@cluster/prelude'
 import type { Snapshot } from '@cluster/rollout'
 import { runOrThrow } from './adapters/command.ts'
 import { DataFailureError } from './failure.ts'
 import { excludeHint, findPlaces, hasFiles, type KnownVolumes, type LocalPlace } from './places.ts'
 import type { DataContext, PauseLimit } from './ports.ts'
+import { inspect, openDirectory, openPlace, withOpened } from './safe-path.ts'
 import {
   absentPathOf,
   literalPattern,
@@ -42,7 +42,7 @@ export async function choosePlaces(context: DataContext, notes: SaveNotes) {
     const text = `there is nothing to save: ${skipped.map(({ name, reason }) => `${name} ${reason}`).join('; ')}`
     throw new DataFailureError({ kind: 'place-unsupported', text, hint: 'remove Backup=' })
   }
-  const present = found.filter((place) => place.kind === 'local').filter(({ path }) => existsSync(path))
+  const present = found.filter((place) => place.kind === 'local').filter(({ path }) => inspect(path) !== undefined)
   const isPresent = (name: string): boolean => present.some((place) => place.name === name)
   const missing = (name: string): DataFailureError => {
     const hint = `start the unit that creates it, or mount its disk, or ${excludeHint(name)}`
@@ -68,14 +68,13 @@ export async function choosePlaces(context: DataContext, notes: SaveNotes) {
   return { places: present, skipped }
 }
 
+const pathsOf = (places: readonly LocalPlace[]): readonly string[] => places.map(({ path }) => path)
+
 /** Takes the snapshot that shortens the final pass. Its time is from before the flush, as `markChanged` needs it. */
 export async function savePartial(context: DataContext, places: readonly LocalPlace[], parent: string | undefined) {
   const atMs = Math.floor(context.clock.nowMs())
   // After its page is written back, the next write through mmap sets a file's times again.
-  await context.host.flush(
-    places.map(({ path }) => path),
-    context.signal,
-  )
+  await withOpened(pathsOf(places), openPlace, (pinned) => context.host.flush(pinned, context.signal))
   return { ...(await savePass(context, places, { kind: 'partial', parent })), atMs }
 }
 
@@ -90,12 +89,13 @@ export async function markChanged({ signal }: DataContext, places: readonly Loca
   const since = `@${((sinceMs - timeMarginMs) / 1000).toFixed(3)}`
   for (const { path, excludes } of places) {
     const patterns = [...excludes.map(literalPattern), ...restoreEntryPatterns]
-    const pruned = patterns.flatMap((pattern) => ['-path', `${literalPattern(path)}/${pattern}`, '-prune', '-o'])
-    const touch = ['-exec', 'touch', '-a', '--no-create', '--no-dereference', '--', '{}', '+']
-    await runOrThrow(
-      ['find', path, '-ignore_readdir_race', ...pruned, '-type', 'f', '-newerct', since, ...touch],
-      signal,
-    )
+    const top = `./${basename(path)}`
+    const pruned = patterns.flatMap((pattern) => ['-path', `${literalPattern(top)}/${pattern}`, '-prune', '-o'])
+    // find follows no link, and with -execdir neither does touch: it gets names in the directory that find has open.
+    const touch = ['-execdir', 'touch', '-a', '--no-create', '--no-dereference', '--', '{}', '+']
+    using parent = openDirectory(dirname(path))
+    const argv = ['find', top, '-ignore_readdir_race', ...pruned, '-type', 'f', '-newerct', since, ...touch]
+    await runOrThrow(argv, signal, parent.pinned)
   }
 }
 
@@ -105,16 +105,22 @@ type Pass = { readonly pause?: PauseLimit; readonly kind: PassKind; readonly par
 export async function savePass(context: DataContext, places: readonly LocalPlace[], pass: Pass): Promise<Snapshot> {
   const { set, clock } = context
   const { kind, parent, pause } = pass
-  const sources =
+  const sourcesOf = (pinned: readonly string[]) =>
     places.length > 0
-      ? places.map(({ path, snapshotPath }) => ({ from: path, to: snapshotPath }))
+      ? places.map(({ path, snapshotPath, mounts }, index) => ({
+          from: pinned[index] ?? '',
+          to: snapshotPath,
+          mounts: mounts.map((at) => at.slice(path.length + 1)),
+        }))
       : set.places.map(({ place }) => ({ to: absentPathOf(place) }))
   const excludes = places.flatMap(({ snapshotPath, excludes }) =>
     [...excludes.map(literalPattern), ...restoreEntryPatterns].map((each) => `${literalPattern(snapshotPath)}/${each}`),
   )
   const tags = tagsOf(set, kind, context.readConfirmedAtMs?.())
   const atMs = Math.floor(clock.nowMs())
-  const saved = await context.repository.save(context, { sources, excludes, tags, parent, pause })
+  const saved = await withOpened(pathsOf(places), openPlace, (pinned) =>
+    context.repository.save(context, { sources: sourcesOf(pinned), excludes, tags, parent, pause }),
+  )
   if (saved === undefined) throw pauseLimit(context)
   const { id, bytes } = saved
   if (saved.unread !== undefined && kind !== 'partial') {
@@ -126,7 +132,7 @@ export async function savePass(context: DataContext, places: readonly LocalPlace
     const areDeleted =
       kind === 'running' &&
       saved.unread.isAll &&
-      unread.every((path) => !path.startsWith(snapshotRoot) && !existsSync(path))
+      unread.every((path) => !path.startsWith(snapshotRoot) && inspect(path) === undefined)
     if (!areDeleted) {
       const text = `restic could not read ${[...new Set(unread)].slice(0, 3).join(', ') || 'some files'}`
       const hint = 'look for disk errors with dmesg, or leave the files out with BackupExclude='

@@ -1,9 +1,9 @@
 /** Puts a restored copy in the place of the data, by renames that can be repeated after a power cut at any point. */
 import { createHash } from 'node:crypto'
-import { chmodSync, chownSync, lstatSync, readdirSync, renameSync } from 'node:fs'
+import { fchmodSync, fchownSync, readdirSync, renameSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { ensureDirectory } from '@cluster/fs'
 import * as v from 'valibot'
+import { ifPresent, inspect, openDirectory, withEntry } from './safe-path.ts'
 
 export const swapStepSchema = v.variant('kind', [
   v.object({ kind: v.picklist(['set-aside', 'move-in']), from: v.string(), to: v.string() }),
@@ -30,8 +30,10 @@ export function stagingDirectoryOf({ path, isMountPoint }: SwappedPlace): string
   return join(isMountPoint ? path : dirname(path), name)
 }
 
-const inspect = (path: string) => lstatSync(path, { throwIfNoEntry: false })
-const entriesOf = (path: string): readonly string[] => (inspect(path)?.isDirectory() ? readdirSync(path) : [])
+function entriesOf(path: string): readonly string[] {
+  using directory = ifPresent(() => openDirectory(path))
+  return directory === undefined ? [] : readdirSync(directory.pinned)
+}
 
 /**
  * The steps that replace a place with the copy at `staged`, and where its present data will be. A directory is renamed
@@ -51,6 +53,8 @@ export function planSwap(place: SwappedPlace, staged: string) {
       relative === '' ? place.isMountPoint || kept.length > 0 : kept.some((each) => each.startsWith(`${relative}/`))
     if (mustStay && present?.isDirectory() && restored?.isDirectory() !== false) {
       const names = new Set([...entriesOf(path), ...entriesOf(copy)])
+      const odd = [...names].find((name) => name.includes('\ufffd'))
+      if (odd !== undefined) throw new Error(`${join(path, odd)} cannot be replaced: its name is not UTF-8`)
       const steps = [...names].flatMap((name) => stepsAt(join(relative, name)))
       if (restored === undefined) return steps
       return [...steps, { kind: 'own', path, uid: restored.uid, gid: restored.gid, mode: restored.mode & 0o7777 }]
@@ -70,15 +74,17 @@ export function planSwap(place: SwappedPlace, staged: string) {
 /** Takes a step, unless it has been taken. It never overwrites a file. */
 export function takeSwapStep(step: SwapStep): void {
   if (step.kind === 'own') {
-    if (!inspect(step.path)?.isDirectory()) return
-    chownSync(step.path, step.uid, step.gid)
-    chmodSync(step.path, step.mode)
+    using directory = ifPresent(() => openDirectory(step.path))
+    if (directory === undefined) return
+    fchownSync(directory.descriptor, step.uid, step.gid)
+    fchmodSync(directory.descriptor, step.mode)
     return
   }
   const { kind, from, to } = step
   const occupant = inspect(to)
+  if (kind === 'move-in' && occupant === undefined && inspect(from) === undefined)
+    throw new Error(`${from} was deleted during the restore`)
   if (inspect(from) === undefined || (kind === 'set-aside' && occupant !== undefined)) return
   if (occupant?.isDirectory() === false) throw new Error(`${to} has been created during the restore`)
-  ensureDirectory(dirname(to), 0o700)
-  renameSync(from, to)
+  withEntry(from, (source) => withEntry(to, (target) => renameSync(source, target), 0o700))
 }

@@ -5,10 +5,10 @@ import {
   lchownSync,
   linkSync,
   lstatSync,
-  mkdirSync,
   readdirSync,
   readFileSync,
   readlinkSync,
+  realpathSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
@@ -16,6 +16,7 @@ import { dirname, join } from 'node:path'
 import { isPathWithin } from '@cluster/prelude'
 import { classifyResticError, DataFailureError, damaged } from '../src/failure.ts'
 import type { Repository, RepositoryCall, SaveRequest } from '../src/ports.ts'
+import { openDirectory } from '../src/safe-path.ts'
 import type { StoredSnapshot } from '../src/snapshots.ts'
 
 /** One entry of a snapshot. `content` is the text of a file, or the target of a link. Equal `inode`s are hard links. */
@@ -149,16 +150,17 @@ function readNodes({ sources, excludes }: SaveRequest): Map<string, FakeNode> {
     nodes.set(to, { ...common, type: 'dir' })
     for (const name of readdirSync(from)) read(`${from}/${name}`, `${to}/${name}`)
   }
-  for (const { from, to } of sources) from === undefined ? nodes.set(to, { type: 'dir' }) : read(from, to)
+  for (const { from, to } of sources) from === undefined ? nodes.set(to, { type: 'dir' }) : read(realpathSync(from), to)
   return nodes
 }
 
 function writeNodes(nodes: readonly (readonly [string, FakeNode])[], target: string): void {
   const inodes = new Map<number | undefined, string>()
   for (const [name, { type, content = '', mode, uid, gid, inode }] of nodes) {
-    const path = join(target, name)
+    const path = join(realpathSync(target), name)
     const twin = inode === undefined ? undefined : inodes.get(inode)
-    mkdirSync(type === 'dir' ? path : dirname(path), { recursive: true })
+    // Like restic in its mount, the fake fails at a link on the way.
+    openDirectory(type === 'dir' ? path : dirname(path), 0o755)[Symbol.dispose]()
     if (type === 'symlink') symlinkSync(content, path)
     if (type === 'file') twin === undefined ? writeFileSync(path, content, 'latin1') : linkSync(twin, path)
     inodes.set(inode, path)

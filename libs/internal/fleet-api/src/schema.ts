@@ -533,6 +533,10 @@ export const backup = wireObject({
     'The newest ones in the repository at the last good backup',
     v.array(snapshotSchema),
   ),
+  reporters: withOpenApiDescription(
+    'The IDs of these snapshots, by the ID of the machine that has made them, or was the first to report them',
+    v.optional(v.record(v.string(), stringArray)),
+  ),
   lastRun: v.optional(v.object({ endedAtMs: v.number(), failure: v.optional(dataFailureSchema) })),
   verified: withOpenApiDescription(
     'The newest snapshot that another machine has restored, with that machine and the time; absent if there is none',
@@ -574,6 +578,7 @@ export const backup = wireObject({
         keepsStopped: v.optional(v.literal(true)),
         failure: v.optional(dataFailureSchema),
         skipped: v.optional(stringArray),
+        stripped: v.optional(stringArray),
       }),
     ),
   ),

@@ -90,8 +90,8 @@ const claims: Readonly<Record<string, Classes & { readonly schema?: unknown; rea
     checked: 'pause task.id task.phase verification.id verification.result.snapshot.id',
     own: `run.endedAtMs ${below('run.snapshot task.result.snapshot', 'id atMs bytes')}`,
     shown: `${below('run.snapshots', 'id atMs bytes')} ${below('run.failure task.result.failure verification.result.failure', 'kind text hint')}
-      ${below('verification.result', 'skipped setAside snapshot.atMs snapshot.bytes')} ${below('run.repository', 'isLocal addresses')}
-      run.skipped task.result.skipped task.result.setAside`,
+      ${below('verification.result', 'skipped setAside stripped snapshot.atMs snapshot.bytes')} ${below('run.repository', 'isLocal addresses')}
+      run.skipped task.result.skipped task.result.setAside task.result.stripped`,
   },
   'FLEET/claims/*/ID': {},
   'FLEET/cordon/ID': { schema: cordonSchema, own: 'drain isForced', shown: 'by atMs' },

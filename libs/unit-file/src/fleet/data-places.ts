@@ -2,6 +2,7 @@
 import { expandSpecifiers, placeholderSpecifierContext } from '../names/specifiers.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedWordSyntax, wordsUntilError } from '../syntax/words.ts'
+import { mayRunContainers } from '../values/container-run.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
 import { matchGlob } from './go-glob.ts'
 import { canHoldData, findLocalData, type LocalData } from './local-data.ts'
@@ -70,6 +71,27 @@ export function resolveData(
     unnamed: all.flatMap(({ data, isNamed }) => (isNamed ? [] : toUnnamed(unitName, data))),
     keys: [...new Set(all.flatMap(({ places }) => places.map(dataKey)))],
   }
+}
+
+/** The settings whose paths systemd opens, mounts or creates as root, whichever user the unit has. */
+const keysOfRoot =
+  /^(?:Bind(?:ReadOnly)?Paths|Read(?:Only|Write)(?:Paths|Directories)|Root(?:Directory|Image)|(?:Mount|Extension)(?:Images|Directories)|EnvironmentFile|LoadCredential(?:Encrypted)?|Standard(?:Input|Output|Error)|OpenFile|Listen\w+|CreateHostPath)$/
+
+/**
+ * The `dataKey` of each path that root resolves for a unit, as far as its text shows: its data, the paths of settings such
+ * as `EnvironmentFile=`, and those in the commands of a container client or with the prefix `+` or `!`.
+ */
+export function findKeysFollowedByRoot(unitName: string, options: readonly UnitOption[]): readonly string[] {
+  const variables = readVariables(options)
+  const paths = options.flatMap(({ name, value }) => {
+    const text = withSpecifiers(unitName, variables.expand(joinContinuationLines(value)))
+    if (keysOfRoot.test(name)) return text.match(/(?<![\w/.}])\/[^\s:,"']+/g) ?? []
+    const isOfRoot = name.startsWith('Exec') && (/^[-@:]*[+!]/.test(text) || mayRunContainers(text))
+    // A path after a colon is one inside the container.
+    return (isOfRoot && text.match(/(?<![\w/.}:])\/[^\s:,;"']+/g)) || []
+  })
+  const { keys } = resolveData(unitName, options, findLocalData(options))
+  return [...new Set([...keys, ...paths.map((path) => dataKey({ kind: 'path', path: normalize(path) }))])]
 }
 
 /** The name of unnamed data, from its path or variable. It is a valid word of `BackupExclude=`. */

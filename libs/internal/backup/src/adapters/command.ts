@@ -7,6 +7,7 @@ import { errnoOf } from '@cluster/prelude'
 export const systemPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bin:/snap/bin'
 
 export type CommandOptions = {
+  readonly directory?: string | undefined
   readonly environment?: Readonly<Record<string, string>> | undefined
   /** Sends SIGINT, on which restic removes its lock, and SIGKILL five seconds later. */
   readonly signal?: AbortSignal | undefined
@@ -24,12 +25,12 @@ const errorLinesMax = 200
 
 /** Runs a command, and resolves only when it has ended, also after the signal has fired. */
 export function runCommand([program = '', ...words]: readonly string[], options: CommandOptions = {}) {
-  const { environment, signal, onLine, onErrorLine, holds } = options
+  const { directory, environment, signal, onLine, onErrorLine, holds } = options
   signal?.throwIfAborted()
   return new Promise<CommandResult>((resolve) => {
     // A unit has no HOME, and ssh needs it for sftp repositories.
     const env = { HOME: '/root', ...environment, PATH: systemPath, LC_ALL: 'C' }
-    const child = spawn(program, words, { env, stdio: ['ignore', 'pipe', 'pipe', holds ?? 'ignore'] })
+    const child = spawn(program, words, { cwd: directory, env, stdio: ['ignore', 'pipe', 'pipe', holds ?? 'ignore'] })
     const lines: string[] = []
     const errors: string[] = []
     const onError = (line: string): void => {
@@ -56,8 +57,8 @@ export function runCommand([program = '', ...words]: readonly string[], options:
 }
 
 /** Runs a command that must succeed, and gives its stdout. */
-export async function runOrThrow(argv: readonly string[], signal?: AbortSignal): Promise<string> {
-  const { code, stdout, errors } = await runCommand(argv, { signal })
+export async function runOrThrow(argv: readonly string[], signal?: AbortSignal, directory?: string): Promise<string> {
+  const { code, stdout, errors } = await runCommand(argv, { signal, directory })
   signal?.throwIfAborted()
   if (code !== 0) throw new Error(`${argv.slice(0, 3).join(' ')} has failed: ${errors.slice(-3).join(' ')}`)
   return stdout

@@ -1,6 +1,6 @@
 /** The port `Repository`, through restic 0.14 or newer. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { getOrCreate, tryOrUndefined } from '@cluster/prelude'
 import * as v from 'valibot'
@@ -44,6 +44,7 @@ export const resticRepository: Repository = {
 
 type ResticOptions = {
   readonly mounts?: SaveRequest['sources']
+  readonly access?: 'ro' | 'rw'
   readonly pause?: PauseLimit | undefined
   /** restic 0.18 retries for 15 minutes. With this, it is stopped so long after its first retry. */
   readonly retryMs?: number
@@ -74,27 +75,49 @@ export function runResticForOperator(access: Omit<RepositoryAccess, 'set'>, word
   return spawnSync('restic', words, { stdio: 'inherit', env: { ...process.env, ...variables } }).status ?? 1
 }
 
-/** Its arguments are pairs of a source and a mount point, `--`, and the command. */
+/**
+ * Its arguments are `ro` or `rw`, pairs of a source and a mount point, `--`, and the command. The source `inner` stands
+ * for a mount that came with an earlier one.
+ *
+ * restic opens whole paths, and would follow a link that a running unit or a forged snapshot has put on the way. With
+ * `nosymfollow`, the kernel refuses that. A descriptor from outside the namespace cannot be mounted, so the script mounts
+ * its present path, and then compares the two.
+ */
 const mountScript = `set -e
-mkdir -p ${snapshotRoot}; mount -t tmpfs -o mode=700 fleet-data ${snapshotRoot}
+fail() { echo "$1" >&2; exit 1; }
+confine() { mount --no-canonicalize -o "remount,bind,$access,nosymfollow,nodev,nosuid" "$1"; }
+access=$1; shift
+mkdir -p ${snapshotRoot}; mount -t tmpfs -o mode=700,nosymfollow fleet-data ${snapshotRoot} &&
+  ln -s . ${snapshotRoot}/link && [ ! -e ${snapshotRoot}/link ] ||
+  fail 'cannot mount with the option nosymfollow, which needs Linux 5.10 and util-linux 2.37'
 while [ "$1" != -- ]; do
-  if [ -f "$1" ]; then mkdir -p "\${2%/*}"; : > "$2"; else mkdir -p "$2"; fi
-  [ -z "$1" ] || mount --rbind -o ro "$1" "$2"
+  case $1 in
+    '') mkdir -p "$2" ;;
+    inner) confine "$2" ;;
+    *)
+      if [ -f "$1" ]; then mkdir -p "\${2%/*}"; : > "$2"; else mkdir -p "$2"; fi
+      source=$(readlink -f "$1"); mount --rbind "$source" "$2"
+      [ "$1" -ef "$2" ] || fail "$source was replaced while it was opened"
+      confine "$2" ;;
+  esac
   shift 2
 done
 shift; exec "$@"`
+
+const mountWords = (mounts: SaveRequest['sources']): readonly string[] =>
+  mounts.flatMap(({ from = '', to, mounts = [] }) => [from, to, ...mounts.flatMap((at) => ['inner', `${to}/${at}`])])
 
 /** The time that restic gets to remove its lock before a pause ends, and the same again to die. */
 const pauseMarginMs = 500
 
 /** Runs restic, and gives its result whatever the exit code. Throws the reason of the signal. */
 async function runRestic(context: RepositoryCall, words: readonly string[], options: ResticOptions = {}) {
-  const { mounts, pause, retryMs, onLine } = options
+  const { mounts, access = 'ro', pause, retryMs, onLine } = options
   const leftMs = pause && Math.max(1, pause.endsAtMs - context.clock.monotonicMs() - 2 * pauseMarginMs)
   const argv = [
     ...(leftMs ? ['timeout', '--signal=INT', `--kill-after=${pauseMarginMs / 1000}`, (leftMs / 1000).toFixed(3)] : []),
     ...(mounts ? ['unshare', '--mount', '--propagation=slave', 'sh', '-c', mountScript, 'sh'] : []),
-    ...(mounts ? [...mounts.flatMap(({ from = '', to }) => [from, to]), '--'] : []),
+    ...(mounts ? [access, ...mountWords(mounts), '--'] : []),
     'restic',
     ...(context.cacheDirectory === undefined ? [] : [`--cache-dir=${context.cacheDirectory}`]),
     ...words,
@@ -221,9 +244,10 @@ async function check(context: RepositoryCall): Promise<void> {
 }
 
 async function restore(context: RepositoryCall, id: string, path: string, target: string): Promise<void> {
-  const words = ['restore', '--no-lock', id, `--target=${target}`, `--include=${literalPattern(path)}`]
-  const result = await runRestic(context, words)
-  if (result.errors.some(saysFull)) throw noSpace(context, `has filled the disk of ${dirname(target)}`)
+  const to = `${snapshotRoot}/target`
+  const words = ['restore', '--no-lock', id, `--target=${to}`, `--include=${literalPattern(path)}`]
+  const result = await runRestic(context, words, { mounts: [{ from: target, to }], access: 'rw' })
+  if (result.errors.some(saysFull)) throw noSpace(context, `has filled the disk of ${dirname(realpathSync(target))}`)
   const ignored = result.errors.find((line) => line.includes('ignoring error'))
   if (ignored !== undefined) throw resticError(context, { ...result, errors: [ignored] })
   if (result.code !== 0) throw resticError(context, result)

@@ -209,7 +209,7 @@ export async function planInitialRestores(
 
 /** The API form of a record. */
 export function toBackup(job: string, record: BackupRecord): FleetBackup {
-  const { set, sinceMs, latest, lastRun, copies, transfer, verification, verified, repositoryHost } = record
+  const { set, sinceMs, latest, lastRun, reporters, copies, transfer, verification, verified, repositoryHost } = record
   const { unit, application, units, schedule, mode } = set
   const skipped = lastRun?.skipped ?? []
   const dueAtMs = nextCalendarTime(schedule, Math.max(latest?.atMs ?? 0, sinceMs))
@@ -218,6 +218,7 @@ export function toBackup(job: string, record: BackupRecord): FleetBackup {
     data: set.places.map(({ place }) => dataName(place)).filter((name) => !skipped.includes(name)),
     excluded: [...set.excluded, ...skipped],
     snapshots: [...(lastRun?.snapshots ?? [])],
+    reporters,
     lastRun: lastRun && { endedAtMs: lastRun.endedAtMs, failure: lastRun.failure },
     lateAtMs: dueAtMs && nextCalendarTime(schedule, dueAtMs),
     copies,

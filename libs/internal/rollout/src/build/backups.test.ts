@@ -44,7 +44,7 @@ it('files and sockets of the machine, and excluded places, are not saved', () =>
   const paths = 'BindPaths=/etc/localtime /var/run/docker.sock /srv/media /var/lib/shop/wal'
   const fleet = 'Backup=daily\nBackupKeep=24h 2y\nBackupExclude=/srv/media /var/lib/shop/cache/'
   const set = setOf({ 'db.service': service(`StateDirectory=shop\n${paths}`, fleet) })
-  expect(set?.places).toEqual([{ place: { kind: 'state', name: 'shop' }, excludes: ['cache'] }])
+  expect(set?.places).toEqual([{ place: { kind: 'state', name: 'shop' }, excludes: ['cache'], followed: ['wal'] }])
   expect([set?.excluded, set?.keep]).toEqual([['path:/srv/media'], { hourly: 24, yearly: 2 }])
 })
 
@@ -58,6 +58,19 @@ it('each unit of a set has its own BackupCommand=, as it is written', () => {
     { unit: 'db.service', command: 'dump db' },
     { unit: 'web.service', command },
   ])
+})
+
+it.each([
+  ['StateDirectory=shop/wal', ['wal']],
+  ['BindReadOnlyPaths=-%S/shop/conf:/conf', ['conf']],
+  ['EnvironmentFile=-/var/lib/private/shop/./a/env', ['a/env']],
+  ['LoadCredential=key:/var/lib/shop/key\nStandardOutput=append:/var/lib/shop/log', ['key', 'log']],
+  ['Environment=D=/var/lib/shop\nExecStartPre=+/bin/chown app ${D}/db', ['db']],
+  ['ExecStartPre=/usr/bin/podman run -v /var/lib/shop/www:/var/lib/shop/inside:ro busybox', ['www']],
+  ['ExecStartPre=/var/lib/shop/venv/python\nEnvironmentFile=/var/lib/shopping/env', undefined],
+])('with %j, root follows these paths inside the place: %j', (lines, followed) => {
+  const set = setOf({ 'db.service': service(`StateDirectory=shop\n${lines}`, 'Backup=daily') })
+  expect(set?.places.map((place) => place.followed)).toEqual([followed])
 })
 
 it('apply warns of a sticky companion whose data no line names', () => {

@@ -51,6 +51,8 @@ const transferSchema = v.object({
   failure: v.optional(dataFailureSchema),
   /** The names of the places that the snapshot lacks. */
   skipped: v.optional(names),
+  /** The devices and the setuid bits that were not restored, in words. */
+  stripped: v.optional(names),
 })
 
 /** A move with data, or a restore. */
@@ -104,6 +106,8 @@ export const backupRecordSchema = v.object({
   hasRepository: flag,
   /** The last run of the backup's service. Its `snapshots` and `skipped` are those of the last good one. */
   lastRun: v.optional(backupResultSchema),
+  /** The IDs of `latest` and of the snapshots of `lastRun`, by the machine that was the first to report each. */
+  reporters: v.optional(v.record(v.string(), names)),
   /** The pause of a backup needs a step: the set shares a budget with others, or a job outside the set depends on it. */
   pausesInStep: flag,
   /** The invocation of the backup's service whose pause has its step. */

@@ -6,6 +6,7 @@ import {
   dataKey,
   dataName,
   describeUnit,
+  findKeysFollowedByRoot,
   parseFleetName,
   readBackupSettings,
   unnamedDataName,
@@ -30,6 +31,8 @@ const backedUpPlaceSchema = v.object({
   place: placeSchema,
   /** The paths inside it that `BackupExclude=` leaves out, relative to it. */
   excludes: names,
+  /** The paths inside it that root resolves for the units, such as the source of another mount, relative to it. */
+  followed: v.optional(names),
   /** Only units that have yet to run may use it, such as the service of a timer. So it may be missing until it has had files. */
   isOptional: v.optional(v.literal(true)),
   /** The command line with which a companion creates the volume, with its options. */
@@ -108,10 +111,16 @@ export function readBackupSet(
     ({ key }, index) => !included.some((other, at) => (other.key === key ? at < index : isPathWithin(key, other.key))),
   )
   const creations = members.flatMap((member) => describeUnit(member).volumeCreations)
+  const followed = [...new Set(members.flatMap(({ name, options }) => findKeysFollowedByRoot(name, options)))]
+  const followedIn = (key: string): readonly string[] | undefined => {
+    const inside = followed.flatMap((each) => (each.startsWith(`${key}/`) ? each.slice(key.length + 1) : []))
+    return inside.length > 0 ? inside : undefined
+  }
   const places = outermost.map(
     ({ place, key }): BackedUpPlace => ({
       place,
       excludes: excludes.filter((each) => isPathWithin(each, key)).map((each) => each.slice(key.length + 1)),
+      followed: followedIn(key),
       isOptional: included.some((use) => use.key === key && use.member.isLaunched) ? undefined : true,
       create: creations.find(({ volume }) => `volume:${volume}` === key)?.argv,
     }),

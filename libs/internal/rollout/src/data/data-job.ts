@@ -2,11 +2,19 @@
  * What the agent asks of the program `fleet-data`, which runs restic outside fleetd's sandbox, and what it answers.
  * See docs/decisions/043-backups.md.
  */
+import { escapeControlCharacters } from '@cluster/prelude'
 import * as v from 'valibot'
 import type { Stored } from '../facts/fact.ts'
 import type { BackupSet } from './backup-set.ts'
 
-const text = v.pipe(v.string(), v.maxLength(2000))
+const textLengthMax = 2000
+
+/** An agent's text is printed on the operator's terminal, so it is read as one line without control characters. */
+const text = v.pipe(
+  v.string(),
+  v.maxLength(textLengthMax),
+  v.transform((given) => escapeControlCharacters(given.replace(/\r?\n/g, ' ')).slice(0, textLengthMax)),
+)
 const amount = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const texts = v.pipe(v.array(text), v.maxLength(100))
 
@@ -131,6 +139,8 @@ export const taskResultSchema = v.object({
   failure: v.optional(dataFailureSchema),
   /** `install`: where the data is that was in the places before. */
   setAside: v.optional(texts),
+  /** `install`: the devices and the setuid bits that were not restored, in words. */
+  stripped: v.optional(texts),
   /** `live`, `final`: as in a backup. `stage`, `install`: the names of the places that the snapshot lacks. */
   skipped: v.optional(texts),
 })

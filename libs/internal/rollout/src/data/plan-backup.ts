@@ -2,6 +2,7 @@
  * The leader's decisions about one backup set: it stores what the agents report, and takes a transfer through its phases.
  * The home changes only after a complete copy is in place, so a transfer that fails leaves the unit where it was.
  */
+import { groupBy } from '@cluster/prelude'
 import type { ApplicationState } from '../application.ts'
 import { factKey } from '../facts/fact.ts'
 import {
@@ -90,7 +91,20 @@ function withLastRun(record: BackupRecord, { machine, report }: BackupObservatio
   // restic lists sizes only since 0.17, so each snapshot keeps the one that its own run has reported.
   const sizes = new Map([record.latest, ...(record.lastRun?.snapshots ?? [])].map((each) => [each?.id, each?.bytes]))
   const snapshots = listed?.map((each) => ({ ...each, bytes: each.bytes ?? sizes.get(each.id) }))
-  return { ...record, latest: run.snapshot ?? record.latest, lastRun: { ...run, snapshots, skipped } }
+  return withReporter(
+    { ...record, latest: run.snapshot ?? record.latest, lastRun: { ...run, snapshots, skipped } },
+    machine,
+  )
+}
+
+/** Notes the machine as the reporter of each snapshot that is new to the record. No agent can change an earlier entry. */
+function withReporter(record: BackupRecord, machine: string | undefined): BackupRecord {
+  const { latest, lastRun, reporters = {} } = record
+  const ids = new Set([...(latest ? [latest] : []), ...(lastRun?.snapshots ?? [])].map(({ id }) => id))
+  if (machine === undefined || ids.size === 0) return record
+  const reporterOf = (id: string): string =>
+    Object.keys(reporters).find((each) => reporters[each]?.includes(id)) ?? machine
+  return { ...record, reporters: Object.fromEntries(groupBy([...ids], reporterOf)) }
 }
 
 /** When a transfer is given up because it has kept the units stopped for too long; `Infinity` if there is no such time. */
@@ -159,15 +173,15 @@ function advance(record: BackupRecord, transfer: Transfer, seen: BackupObservati
   if (result?.snapshot === undefined) {
     return nowMs < transferDeadlineMs(record) ? record : withFailedTransfer(record, transfer, pauseLimit, nowMs)
   }
-  const { snapshot, skipped, setAside = [] } = result
+  const { snapshot, skipped, stripped, setAside = [] } = result
   if (phase === 'live') return enter('check', { snapshot, skipped })
   if (phase === 'check') return enter('admission')
   if (phase === 'stage') return enter('admission', { snapshot, skipped })
-  if (phase === 'final') return { ...enter('install', { snapshot, skipped }), latest: snapshot }
+  if (phase === 'final') return withReporter({ ...enter('install', { snapshot, skipped }), latest: snapshot }, from)
   const kept = record.copies.filter((copy) => copy.kind !== 'left-behind' || copy.machine !== to)
   const replaced: DataCopy = { kind: 'before-restore', machine: to, paths: setAside, atMs: nowMs }
   const copies = setAside.length === 0 ? kept : [...kept, replaced].slice(-copiesMax)
-  return { ...enter('switch'), copies, latest: record.latest ?? transfer.snapshot }
+  return { ...enter('switch', { stripped }), copies, latest: record.latest ?? transfer.snapshot }
 }
 
 const pauseLimit: DataFailure = {
