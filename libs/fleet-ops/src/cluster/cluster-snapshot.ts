@@ -88,8 +88,16 @@ export function toPlacementFacts(cluster: Partial<Surroundings>): PlacementFacts
     unusedHomes: new Set(unusedHomes),
     dataCopies: dataCopies?.map(({ machineId, ...copy }) => ({ ...copy, machine: machineId })),
     lastDataMachineOf: (unit) => lastMachines.get(unit),
+    applicationOf: tiedApplicationsOf(cluster.homes),
+    isUp: (id) => isMachineUp(cluster.knownMachines?.get(id)),
     metadataOf: (id) => cluster.knownMachines?.get(id)?.metadata,
   }
+}
+
+/** Returns a function that gives the application of a unit that shares a home with another application. */
+export function tiedApplicationsOf(homes: FleetHomes | undefined): (unit: string) => string | undefined {
+  const applications = new Map(homes?.tiedUnits?.map(({ unit, application }) => [unit, application]))
+  return (unit) => applications.get(unit)
 }
 
 const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit): Unit => {

@@ -4,7 +4,7 @@ import { groupBy } from '@cluster/prelude'
 import type { Unit } from '@cluster/scheduler'
 import { indexCompanions } from '@cluster/scheduler/internal'
 import { describeUnit } from '@cluster/unit-file/internal'
-import { type FleetSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
+import { type FleetSnapshot, tiedApplicationsOf, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import { findUnitsWithData, type UnprotectedUnit } from '../explain/unit-data.ts'
 import { findBackup } from './backups.ts'
@@ -13,7 +13,7 @@ import { findBackup } from './backups.ts'
 export type MachineHomes = {
   readonly machineId: string
   readonly units: readonly string[]
-  /** One unit of each group of companions, because a move or a restore takes the others along. */
+  /** One unit of each group of companions and application, because a move or a restore takes the others along. */
   readonly toMove: readonly { readonly unit: string; readonly backup: FleetBackup | undefined }[]
 }
 
@@ -28,11 +28,12 @@ export async function readHomesOn(
   if (!listed.homes.some(({ machineId }) => machineIds.includes(machineId))) return []
   const stored = toSchedulerUnits(await fleet.listUnits(signal))
   const companionsOf = companionsIn(stored)
+  const applicationOf = tiedApplicationsOf(listed)
   const withData = new Set(stored.flatMap(({ name, settings }) => (settings?.keepsData ? name : [])))
   return machineIds.flatMap((machineId) => {
     const units = listed.homes.flatMap((home) => (home.machineId === machineId ? home.unit : []))
     // An operator knows a group by the unit that has the data.
-    const toMove = [...groupBy(units, (unit) => companionsOf(unit)[0]).values()]
+    const toMove = [...groupBy(units, (unit) => `${companionsOf(unit)[0]} ${applicationOf(unit)}`).values()]
       .flatMap((group) => group.find((unit) => withData.has(unit)) ?? group.slice(0, 1))
       .map((unit) => ({ unit, backup: findBackup(listed, unit) }))
     return units.length === 0 ? [] : { machineId, units, toMove }

@@ -2,7 +2,7 @@
 import type { FleetBackup } from '@cluster/fleet-api'
 import { replacedMachineId, unitDataPolicy } from '@cluster/scheduler/internal'
 import { describeUnit, type UnitOption } from '@cluster/unit-file/internal'
-import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
+import { type FleetSnapshot, tiedApplicationsOf } from '../cluster/cluster-snapshot.ts'
 import { isMachineUp, type MachinesById, machineArgument } from '../cluster/machine-label.ts'
 import { findBackup, findWayWithData } from '../data/backups.ts'
 import { type ProblemText, subjectText } from '../health/problem.ts'
@@ -14,6 +14,8 @@ export type StickyUnit = {
   readonly kind: 'sticky'
   readonly unit: string
   readonly owner: string
+  /** The application of `owner`, if that is not the unit's. No remedy for the unit may change it. */
+  readonly foreignApplication?: string | undefined
   readonly home: string
   readonly backup?: FleetBackup | undefined
 }
@@ -42,12 +44,16 @@ export function findUnitsWithData({
   homes,
 }: FleetSnapshot): ReadonlyMap<string, StickyUnit | UnprotectedUnit> {
   const locations = new Map(homes.dataLocations.map(({ unit, machineIds }) => [unit, machineIds]))
+  const applicationOf = tiedApplicationsOf(homes)
   const found = new Map<string, StickyUnit | UnprotectedUnit>()
   for (const { name: unit, machine, settings, requirements, constraints } of state.units) {
     const home = constraints?.home
-    if (home !== undefined)
-      found.set(unit, { kind: 'sticky', unit, owner: home.unit, home: home.machine, backup: findBackup(homes, unit) })
-    else if (unitDataPolicy({ settings, requirements }).isUnprotected && machine !== undefined) {
+    if (home !== undefined) {
+      const [own, theirs] = [unit, home.unit].map(applicationOf)
+      const foreignApplication = (own ?? theirs) === theirs ? undefined : theirs
+      const backup = findBackup(homes, unit)
+      found.set(unit, { kind: 'sticky', unit, owner: home.unit, foreignApplication, home: home.machine, backup })
+    } else if (unitDataPolicy({ settings, requirements }).isUnprotected && machine !== undefined) {
       const leftOn = (locations.get(unit) ?? []).filter((id) => id !== machine)
       const data = describeLocalData(units.get(unit)?.options ?? [])
       // `MachineID=` keeps a unit with its data, too.
@@ -83,12 +89,16 @@ export const adviseOnData = (found: StickyUnit | UnprotectedUnit, machines: Mach
   found.kind === 'sticky' ? adviseOnAbsentHome(found, machines) : adviseOnLeftData(found, machines)
 
 function adviseOnAbsentHome(
-  { unit, owner, home, backup }: StickyUnit,
+  { unit, owner, foreignApplication, home, backup }: StickyUnit,
   machines: MachinesById,
 ): ProblemText | undefined {
   const known = machines.get(home)
   if (isMachineUp(known)) return undefined
   const waits = `waits: ${owner === unit ? 'its data' : `the data of ${owner}, to which it is tied,`}`
+  if (foreignApplication !== undefined) {
+    const remedy = { text: 'it starts with that unit; see', command: `fleetctl status ${foreignApplication}/` }
+    return subjectText('waiting', unit, `${waits} is on ${home}, which is not up`, remedy)
+  }
   const successor = [...machines.values()].find(({ id }) => replacedMachineId(id) === home)
   if (successor !== undefined) {
     const to = isMachineUp(successor) ? machineArgument(successor.id, machines) : undefined
@@ -144,7 +154,7 @@ function adviseOnLeftData(
 /** What to do after fleetd has refused to move a unit; nothing unless it is sticky. @param to a machine as an argument */
 export function adviseOnRefusedMove(snapshot: FleetSnapshot, unit: string, to?: string): readonly string[] {
   const found = findUnitsWithData(snapshot).get(unit)
-  if (found?.kind !== 'sticky') return []
+  if (found?.kind !== 'sticky' || tiedApplicationsOf(snapshot.homes)(unit) !== undefined) return []
   const way = wayWithData(found, snapshot.knownMachines, to)
   return [
     ...(way === undefined ? [] : [`To ${way.text}: ${way.command}`]),

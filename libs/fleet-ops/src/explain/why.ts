@@ -148,6 +148,10 @@ export function newHomeFixes(
 ): readonly VerifiedPlacementFix[] {
   const home = planner.unitByName(unit)?.constraints?.home
   if (home === undefined) return []
+  const applicationOf = tiedApplicationsOf(homes)
+  // These commands would be refused while the home is up, and must not change another application.
+  const isTied = applicationOf(unit) !== undefined
+  if (isTied && (machines.has(home.machine) || applicationOf(unit) !== applicationOf(home.unit))) return []
   const units = new Map(planner.state().units.map((each) => [each.name, each]))
   const freed = indexCompanions(units)(unit).flatMap((name) => units.get(name) ?? [])
   const constraints = { move: { from: home.machine } }

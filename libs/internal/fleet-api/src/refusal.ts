@@ -46,6 +46,10 @@ const placementFacts = [
   fact(['machines-too-small'], { unit: text, resource: text, needed: count, largest: count }),
   fact(['data-elsewhere', 'data-unnamed'], { unit: text, holder: text, machine: text, data: text }),
   fact(['data-in-use'], { unit: text, holder: text, machine: text, data: text, owner: optionalText }),
+  // `holder`, a unit of the application `owner`, writes data that the backup of `unit` covers, or the reverse.
+  fact(['backs-up-foreign-data', 'writes-foreign-backup'], { unit: text, holder: text, owner: text, data: text }),
+  // `peer`, a unit of `application` on `machine`, is a companion of `unit`.
+  fact(['tied-to-application'], { unit: text, peer: text, application: text, machine: text }),
   fact(['data-swapped'], { unit: text, partner: text }),
   // `remedy` quotes the lint rule for data that the instances of a template share.
   fact(['data-shared'], { unit: text, other: text, data: text, remedy: text }),

@@ -610,6 +610,10 @@ export const homes = wireObject({
       ),
     ),
   ),
+  tiedUnits: withOpenApiDescription(
+    'The application of each unit that must share a home with units of another application',
+    v.optional(v.array(wireObject({ unit: v.string(), application: v.string() }))),
+  ),
   unusedHomes: withOpenApiDescription(
     'The units whose home binds nothing, because their first start failed before the program ran',
     v.optional(stringArray),

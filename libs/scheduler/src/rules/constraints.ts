@@ -19,6 +19,10 @@ export type PlacementFacts = DataFacts & {
   /** IDs of the live machines that an operator drains. */
   readonly draining?: ReadonlySet<string> | undefined
   readonly spares?: readonly string[] | undefined
+  /** The application of a unit. The move of a unit never takes a companion of another application away from its home. */
+  readonly applicationOf?: ((unit: string) => string | undefined) | undefined
+  /** Whether a machine is up. A unit without data prefers such a home if its companions have several. */
+  readonly isUp?: ((machine: string) => boolean) | undefined
   /** The last known metadata of a machine, also of one that is drained or down. `MaxPer=` counts its units by that. */
   readonly metadataOf?: ((machine: string) => Machine['metadata'] | undefined) | undefined
   /** Whether the unit's text requires other labels than the text that its machine has loaded. */
@@ -62,7 +66,9 @@ export function ownHomeOf({ name, machine, requirements, settings }: Unit, facts
 
 /** The constraints of all units that have any, by name. Takes O(n). */
 export function deriveConstraints(units: Units, facts: PlacementFacts): ReadonlyMap<string, UnitConstraints> {
-  const { moves = [], draining, spares = [] } = facts
+  const { moves = [], draining, spares = [], applicationOf, isUp } = facts
+  const areOfDifferentApplications = (one: string, other: string): boolean =>
+    new Set([one, other].flatMap((name) => applicationOf?.(name) ?? [])).size > 1
   const groupOf = indexCompanions(units)
   const derived = new Map<string, UnitConstraints>()
   const add = (name: string, more: UnitConstraints): void => void derived.set(name, { ...derived.get(name), ...more })
@@ -86,15 +92,24 @@ export function deriveConstraints(units: Units, facts: PlacementFacts): Readonly
   for (const group of new Set(Array.from(homes.keys(), groupOf))) {
     const owners = group.filter((name) => homes.has(name))
     for (const name of group) {
-      // Companions have different homes only if they were tied later. Then no unit leaves its own data.
-      const here = units.get(name)?.machine
-      const unit = homes.has(name) ? name : (owners.find((owner) => homes.get(owner) === here) ?? owners[0] ?? '')
+      // Companions have different homes if they were tied later, or if one of their applications has been restored
+      // elsewhere. Then no unit leaves its own data.
+      const own = homes.has(name) ? [name] : owners.filter((owner) => !areOfDifferentApplications(name, owner))
+      const candidates = own.length > 0 ? own : owners
+      const unit =
+        candidates.find((owner) => homes.get(owner) === units.get(name)?.machine) ??
+        candidates.find((owner) => isUp?.(homes.get(owner) ?? '')) ??
+        candidates[0] ??
+        ''
       add(name, { home: { machine: homes.get(unit) ?? '', unit } })
     }
   }
   for (const { name } of withoutSeparated(held, units)) add(name, { isHeld: true })
   for (const { unit, ...move } of moves) {
-    if (units.get(unit)?.requirements.global === false) for (const name of groupOf(unit)) add(name, { move })
+    if (units.get(unit)?.requirements.global !== false) continue
+    const staysHome = (name: string): boolean =>
+      move.to !== undefined && homes.has(name) && areOfDifferentApplications(unit, name)
+    for (const name of groupOf(unit)) if (!staysHome(name)) add(name, { move })
   }
   for (const name of spares) if (units.has(name)) add(name, { isSpare: true })
   return derived

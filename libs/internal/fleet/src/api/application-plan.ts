@@ -124,7 +124,7 @@ export async function planInCluster(
     if (unit !== undefined && !canPlace(after, context.policy, unit, companions)) withoutRoom.add(group)
   })
   await runYielding(placeSpares, signal)
-  const data = createDataPlanner(plan, view, after)
+  const data = createDataPlanner(stored.name, plan, view, after)
   const placed = survey && (await runYielding(planViewYielding(after, context.policy), signal))
   const withHostPaths = (group: GroupPlan): GroupPlan => ({
     ...group,
@@ -138,10 +138,12 @@ export async function planInCluster(
   const preferredMachines = survey?.preferredMachines
   const groups = plan.groups
     .map(data.withHomes)
-    .map((group) => data.withExcludedData(stored.name, group))
+    .map(data.withExcludedData)
     .map(withHostPaths)
     .map((group): GroupPlan => (withoutRoom.has(group.name) ? { ...group, spare: 'no-room' } : group))
-  if (isForced) return { ...plan, groups, preferredMachines }
+  // These come alone, because any other refusal would follow from the other application's home. No force overrides them.
+  const foreignData = groups.flatMap((group) => data.foreignDataRefusalOf(group) ?? []).slice(0, refusedGroupsMax)
+  if (isForced || foreignData.length > 0) return { ...plan, groups, preferredMachines, refusals: foreignData }
 
   // A running instance is never evicted for its needs or limits, so only a new placement shows whether new ones fit.
   const proposedState = toSchedulerState(after)

@@ -12,11 +12,11 @@ import {
   findInheritedData,
   indexDataCopies,
 } from '@cluster/scheduler/internal'
-import { describeUnit, findSharedInstanceData, parseFleetName } from '@cluster/unit-file/internal'
-import { backupSetOf } from '../leader/backups/backup-queries.ts'
-import { backupRecordOf } from '../registry/backup-records.ts'
+import { dataName, describeUnit, findSharedInstanceData, parseFleetName } from '@cluster/unit-file/internal'
+import { backupSetOf, findForeignWriter } from '../leader/backups/backup-queries.ts'
+import { backupRecordOf, findSharedPlace } from '../registry/backup-records.ts'
 import { type ClusterView, type RegistryUnit, toSchedulerMachine } from '../registry/cluster-view.ts'
-import { withCompanions } from '../registry/data-copies.ts'
+import { splitCompanions, withCompanions } from '../registry/data-copies.ts'
 import { placementFactsOf } from '../registry/view-constraints.ts'
 
 const isCovered = (key: string, keys: readonly string[]): boolean => keys.some((outer) => isPathWithin(key, outer))
@@ -25,7 +25,7 @@ const unnamedDataOf = (unit: RegistryUnit | undefined): readonly string[] =>
   unit === undefined ? [] : describeUnit(unit).data.unnamed.map(({ name }) => name)
 
 /** @param after the cluster with the proposal's units, and with their predecessors unloaded */
-export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterView) {
+export function createDataPlanner(application: string, plan: Plan, view: ClusterView, after: ClusterView) {
   const facts = placementFactsOf(after)
   const constraints = deriveConstraints(after.units, facts)
   const inherited = findInheritedData(after.units, facts, (unit) => withCompanions(after, unit))
@@ -77,6 +77,24 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
     return mayRun && !withCompanions(after, name).includes(unit)
   }
 
+  const isForeign = (unit: string): boolean =>
+    view.units.has(unit) && (view.records.owner.get(unit) ?? application) !== application
+
+  /** Companions may share data across applications, but not data that a restore of one of them would replace. */
+  function checkSharedBackup(unit: Unit): RefusalFact | undefined {
+    const set = backupSetOf(after, backupJobOf(unit.name), application)
+    const writer = set && findForeignWriter(after, set)
+    if (writer !== undefined) return { kind: 'backs-up-foreign-data', unit: unit.name, ...writer }
+    for (const peer of newKeysOf(unit).length === 0 ? [] : withCompanions(after, unit.name).filter(isForeign)) {
+      const theirs = backupRecordOf(view, peer)?.record.set
+      const place = theirs && findSharedPlace(unit, theirs)
+      if (theirs === undefined || place === undefined) continue
+      const { unit: holder, application: owner } = theirs
+      return { kind: 'writes-foreign-backup', unit: unit.name, holder, owner, data: dataName(place) }
+    }
+    return undefined
+  }
+
   /** `scale` and files of single instances add instances that lint has not seen. */
   function checkInstances(group: GroupPlan): RefusalFact | undefined {
     const all = group.instances.flatMap(({ unit }) => after.units.get(unit) ?? [])
@@ -113,7 +131,7 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
 
   return {
     /** Adds the data that the backups of a group leave out. */
-    withExcludedData(application: string, group: GroupPlan): GroupPlan {
+    withExcludedData(group: GroupPlan): GroupPlan {
       if (group.backup === undefined) return group
       const sets = group.instances.flatMap(({ unit }) => backupSetOf(after, backupJobOf(unit), application) ?? [])
       const excluded = [...new Set(sets.flatMap((set) => set.excluded))]
@@ -140,6 +158,16 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
       }),
     }),
 
+    /** Refuses a group that would get the data of another application, and with it that application's home. */
+    foreignDataRefusalOf(group: GroupPlan): RefusalFact | undefined {
+      const taken = stickyUnitsOf(group)
+        .flatMap((unit) => newKeysOf(unit).flatMap((data) => checkCopies(unit, data) ?? []))
+        .find((refusal) => refusal.kind === 'data-in-use' && isForeign(refusal.holder))
+      const units = group.instances.flatMap(({ unit, change }) => (change === 'remove' ? [] : (after.units.get(unit) ?? [])))
+      const found = taken ?? units.flatMap((unit) => checkSharedBackup(unit) ?? [])[0]
+      return found && { ...found, source: group.source }
+    },
+
     /** Refuses a group that would start away from its data, or on data that another unit uses. */
     refusalOf(group: GroupPlan): RefusalFact | undefined {
       const found =
@@ -156,10 +184,12 @@ export function createDataPlanner(plan: Plan, view: ClusterView, after: ClusterV
       const fits = (machine: ReturnType<typeof toSchedulerMachine>): boolean =>
         !machine.isCordoned && !isAtLimit(machine.id) && group.every((unit) => isEligibleMachine(unit, machine))
       const fitting = [...view.machines.values()].map(toSchedulerMachine).filter(fits)
-      const to = fitting.find(({ id }) => id !== home)?.id
+      // A move would be refused, or would be that of another application.
+      const isTied = splitCompanions(after, name, application).foreign.length > 0
+      const to = isTied ? undefined : fitting.find(({ id }) => id !== home)?.id
       const holders = group.flatMap(({ name: unit }) => {
         const holder = inherited.get(unit)?.unit ?? unit
-        return homeOf(unit) === home && view.records.home.get(holder) === home ? holder : []
+        return homeOf(unit) === home && view.records.home.get(holder) === home && !isForeign(holder) ? holder : []
       })
       // One move takes all the companions of a unit along.
       const moving = [...new Map(holders.map((unit) => [withCompanions(view, unit)[0], unit])).values()]

@@ -7,11 +7,12 @@ import type { StepRequest } from '@cluster/rollout'
 import { type ClusterChange, createPlanner, type Policy, type Unit } from '@cluster/scheduler'
 import { deriveConstraints, verdictText } from '@cluster/scheduler/internal'
 import { unitsWithOwnHome } from '../leader/placement/data-records.ts'
-import { companionsOf, findMoveDestination } from '../leader/placement/placement-queries.ts'
+import { findMoveDestination } from '../leader/placement/placement-queries.ts'
 import { type ClusterView, toSchedulerState } from '../registry/cluster-view.ts'
+import { splitCompanions, withCompanions } from '../registry/data-copies.ts'
 import type { DataRecordWrite } from '../registry/placement-codecs.ts'
 import { placementFactsOf } from '../registry/view-constraints.ts'
-import { type ErrorReply, errorReply } from './reply.ts'
+import { type ErrorReply, errorReply, refusalReply } from './reply.ts'
 import { unitNotFoundReply } from './units.ts'
 
 export type MovePlan = {
@@ -30,18 +31,27 @@ type Asked = { readonly to: string | undefined; readonly leavesData: boolean }
 const objectionsMax = 3
 
 export function planMove(view: ClusterView, policy: Policy, name: string, asked: Asked): Result<MovePlan, ErrorReply> {
-  const { to, leavesData } = asked
+  const { leavesData } = asked
   const refuse = (message: string) => err(errorReply(409, message))
   const [unit, stored] = [view.units.get(name), view.records.home.get(name)]
   if (unit === undefined && stored === undefined) return err(unitNotFoundReply())
   if (unit?.requirements.global) return refuse(`${name} is global: it runs on every machine that fits`)
-  if (to !== undefined && !view.machines.has(to)) return refuse(`there is no machine ${to}, or it is down`)
-  const home =
-    unit === undefined ? stored : deriveConstraints(view.units, placementFactsOf(view)).get(name)?.home?.machine
-  const companions = companionsOf(view, name)
+  if (asked.to !== undefined && !view.machines.has(asked.to))
+    return refuse(`there is no machine ${asked.to}, or it is silent`)
+  const bound = unit && deriveConstraints(view.units, placementFactsOf(view)).get(name)?.home
+  const home = unit === undefined ? stored : bound?.machine
+  const { own, foreign } = splitCompanions(view, name)
+  const companions = own.filter((each) => each !== name)
   const machine = view.machines.has(unit?.machine ?? '') ? unit?.machine : undefined
   const from = home ?? machine
   if (from === undefined) return refuse(`no machine has ${name}: "fleetctl why ${name}" shows the reason`)
+  const tie = asked.to === from ? undefined : findTie(view, foreign, from, asked.to, bound?.unit)
+  if (tie?.isInTheWay) {
+    const { peer } = tie
+    const application = view.records.owner.get(peer) ?? ''
+    return err(refusalReply({ kind: 'tied-to-application', unit: name, peer, application, machine: tie.machine }))
+  }
+  const to = asked.to ?? tie?.machine
   const locations = [name, ...companions].flatMap((each) => {
     const before = view.records.dataLocations.get(each)
     return before === undefined ? [] : { key: 'dataLocations' as const, unit: each, before }
@@ -75,6 +85,29 @@ export function planMove(view: ClusterView, policy: Policy, name: string, asked:
   return ok({ from, to: after, companions, writes })
 }
 
+/**
+ * The companion of another application that decides where a unit may go. It is in the way if it would have to move too,
+ * or is on another machine than `to`. Otherwise the unit joins it, as when applications are restored one by one.
+ * @param homeOwner the unit whose home binds the one that is to move
+ */
+function findTie(view: ClusterView, foreign: readonly string[], from: string, to: string | undefined, homeOwner = '') {
+  if (foreign.includes(homeOwner)) return { peer: homeOwner, machine: from, isInTheWay: true }
+  const onLiveMachines = (machineOf: (unit: string) => string | undefined) =>
+    foreign.flatMap((peer) => {
+      const machine = machineOf(peer)
+      return machine !== undefined && view.machines.has(machine) ? { peer, machine } : []
+    })
+  const placed = onLiveMachines((peer) => view.units.get(peer)?.machine)
+  const all = [...placed, ...onLiveMachines((peer) => view.records.home.get(peer))]
+  const elsewhere = all.filter(({ machine }) => machine !== from)
+  const tie =
+    placed.find(({ machine }) => machine === from) ??
+    elsewhere.find(({ machine }) => machine === to) ??
+    elsewhere[0] ??
+    all[0]
+  return tie && { ...tie, isInTheWay: tie.machine === from || tie.machine !== (to ?? tie.machine) }
+}
+
 /** A planner in which these units have neither a machine nor a home, and are not placed. */
 function plannerWithout(view: ClusterView, policy: Policy, group: readonly string[]) {
   const state = toSchedulerState(view)
@@ -90,7 +123,7 @@ function plannerWithout(view: ClusterView, policy: Policy, group: readonly strin
 
 /** The machine other than `from` on which most of the unit's companions would run with it, if all were started. */
 function findNewHome(view: ClusterView, policy: Policy, name: string, from: string, to: string | undefined) {
-  const group = [name, ...companionsOf(view, name)]
+  const group = withCompanions(view, name)
   const { planner, instances } = plannerWithout(view, policy, group)
   let best: { readonly machine: string; readonly placed: number } | undefined
   for (const candidate of to === undefined ? [undefined, ...view.machines.keys()] : [to]) {

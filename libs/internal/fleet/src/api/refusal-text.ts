@@ -62,10 +62,29 @@ function describe(refusal: RefusalFact, nameOf: MachineNamer): RefusalText {
     }
     case 'data-in-use': {
       const { unit, holder, machine, data, owner } = refusal
-      const removal = owner === undefined ? `fleetctl destroy ${holder}` : `remove it from the application ${owner}`
+      const text = `${unit} names ${data}, which ${holder} uses on ${machine}`
+      if (owner !== undefined)
+        return { text, hint: `that is the data of the application ${owner}: give ${unit} another name or path for its own` }
       return {
-        text: `${unit} names ${data}, which ${holder} uses on ${machine}`,
-        hint: `give the data another name, or share it with MachineOf=${holder}; to replace ${holder}, first: ${removal}`,
+        text,
+        hint: `give the data another name, or share it with MachineOf=${holder}; to replace ${holder}, first: fleetctl destroy ${holder}`,
+      }
+    }
+    case 'backs-up-foreign-data':
+      return {
+        text: `the backup of ${refusal.unit} covers ${refusal.data}, which ${refusal.holder} of the application ${refusal.owner} writes too`,
+        hint: `a restore would set both back: add BackupExclude=${refusal.data} to [X-Fleet] of ${refusal.unit}, and apply`,
+      }
+    case 'writes-foreign-backup':
+      return {
+        text: `${refusal.unit} would write ${refusal.data}, which the application ${refusal.owner} backs up with ${refusal.holder}`,
+        hint: 'a restore would set both back: mount it read-only, or use other data',
+      }
+    case 'tied-to-application': {
+      const { unit, peer, application, machine } = refusal
+      return {
+        text: `${unit} must share a machine with ${peer} of the application ${application}, which stays on ${machine}`,
+        hint: 'a shared network or volume, or MachineOf=, ties them: to run them apart, take that out of the files, and apply',
       }
     }
     case 'data-swapped':
@@ -122,7 +141,7 @@ function describe(refusal: RefusalFact, nameOf: MachineNamer): RefusalText {
     case 'data-rival':
       return {
         text: `${refusal.unit} cannot have its data on ${refusal.machine}: ${refusal.detail}`,
-        hint: 'stop that unit if it would stay behind, or else name another machine',
+        hint: 'name another machine; if that unit would stay behind, give it data of its own',
       }
     case 'writer-leaving':
       return {

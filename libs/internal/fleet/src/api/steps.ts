@@ -5,7 +5,7 @@ import { describeStepCause, describeWait, instanceName, isTransferring, type Ste
 import { readFleetSettings } from '@cluster/unit-file/internal'
 import { backupRecordOf } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { listDataCopies } from '../registry/data-copies.ts'
+import { listDataCopies, withCompanions } from '../registry/data-copies.ts'
 import { swapDataRecord } from '../registry/key-client.ts'
 import { sortedByKey } from '../registry/snapshot-map.ts'
 import type { RouteHandler } from './context.ts'
@@ -80,14 +80,18 @@ function listTransitions(view: ClusterView, nowMs: number) {
   return [...ofSteps, ...ofScale]
 }
 
-export const listHomes: RouteHandler<'listHomes'> = async ({ readView }, { signal }) => {
-  const { records } = await readView(1, signal)
-  return toHomes(records)
-}
+export const listHomes: RouteHandler<'listHomes'> = async ({ readView }, { signal }) =>
+  toHomes(await readView(1, signal))
 
 /** The API form of the homes and data locations, by unit name. */
-export function toHomes(records: ClusterView['records']) {
-  const { backup, home, dataLocations, unitData } = records
+export function toHomes(view: ClusterView) {
+  const { records } = view
+  const { backup, home, dataLocations, unitData, owner } = records
+  const tied = [...new Set(Array.from(home.keys(), (unit) => withCompanions(view, unit)))]
+    .filter((group) => new Set(group.flatMap((unit) => owner.get(unit) ?? [])).size > 1)
+    .flat()
+    .sort(compareUtf8)
+    .flatMap((unit) => (owner.has(unit) ? { unit, application: owner.get(unit) ?? '' } : []))
   const unused = sortedByKey(unitData).flatMap(([unit, { firstStart }]) =>
     firstStart?.status === 'failed' && firstStart.machine === home.get(unit) ? unit : [],
   )
@@ -99,6 +103,7 @@ export function toHomes(records: ClusterView['records']) {
     homes: sortedByKey(home).map(([unit, machineId]) => ({ unit, machineId })),
     dataLocations: sortedByKey(dataLocations).map(([unit, { machines }]) => ({ unit, machineIds: machines })),
     dataCopies: copies.length === 0 ? undefined : copies,
+    tiedUnits: tied.length === 0 ? undefined : tied,
     unusedHomes: unused.length === 0 ? undefined : unused,
   }
 }

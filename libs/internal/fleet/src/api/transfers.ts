@@ -18,7 +18,7 @@ import {
 import type { Policy } from '@cluster/scheduler'
 import { dataName } from '@cluster/unit-file/internal'
 import { nextCalendarTime } from '@cluster/unit-manager'
-import { backupSetOf, findTransferRival, homeOfSet, secretOf } from '../leader/backups/backup-queries.ts'
+import { backupSetOf, findForeignWriter, findTransferRival, homeOfSet, secretOf } from '../leader/backups/backup-queries.ts'
 import { backupRecordOf, isBackupJob, type NamedBackupRecord } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
@@ -156,6 +156,8 @@ function planTransfer(
   if (isTransferring(before) && (before.phase === 'switch' || !keepsStopped))
     return refuse({ kind: 'transfer-under-way', unit, transfer: before.kind })
   if (set.places.length === 0) return refuse({ kind: 'all-data-excluded', unit })
+  const foreign = findForeignWriter(view, set)
+  if (foreign !== undefined) return refuse({ kind: 'backs-up-foreign-data', unit, ...foreign })
   const from = homeOfSet(view, set) ?? view.units.get(unit)?.machine
   const isHomeUp = from !== undefined && view.machines.has(from)
   if (kind === 'move') {

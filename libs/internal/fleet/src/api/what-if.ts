@@ -29,7 +29,7 @@ export const whatIf: RouteHandler<'whatIf'> = async (context, call) => {
   const nowMs = context.nowMs()
   const steps = toSteps(view, nowMs)
   const units = Array.from(view.units.values(), (unit) => toFleetUnit(view, unit, 'list'))
-  const snapshot = toFleetSnapshot(units, knownMachines(view), allStates(view), toHomes(view.records), steps)
+  const snapshot = toFleetSnapshot(units, knownMachines(view), allStates(view), toHomes(view), steps)
   const cluster = toClusterMirror(snapshot, {
     ...toScheduling(context, view),
     ...(context.daemonFacts ?? (await readDaemonFacts(context))),

@@ -25,6 +25,21 @@ const companions = new WeakMap<DataCopiesView['units'], ReturnType<typeof indexC
 export const withCompanions = ({ units }: Pick<DataCopiesView, 'units'>, unit: string): readonly string[] =>
   getOrCreate(companions, units, () => indexCompanions(units))(unit)
 
+/**
+ * Splits a unit and its companions by application. `own` has the unit, and those that are tied to it without a unit of
+ * another application between them: only they share a backup, a move or a restore. `foreign` has the units of other
+ * applications, with which they share no more than a machine.
+ * @param application default: that of the unit, or else of its first companion that has one
+ */
+export function splitCompanions(view: Pick<DataCopiesView, 'units' | 'records'>, unit: string, application?: string) {
+  const [group, { owner }] = [withCompanions(view, unit), view.records]
+  const ours = application ?? owner.get(unit) ?? group.map((name) => owner.get(name)).find(Boolean)
+  const foreign = group.filter((name) => (owner.get(name) ?? ours) !== ours)
+  if (foreign.length === 0) return { own: group, foreign }
+  const others = group.flatMap((name) => (foreign.includes(name) ? [] : (view.units.get(name) ?? [])))
+  return { own: indexCompanions(new Map(others.map((each) => [each.name, each])))(unit), foreign }
+}
+
 /** The data of all units, also of destroyed ones. @param unused the units that have written nothing */
 export function listDataCopies(
   { home, dataLocations, unitData }: DataCopiesView['records'],

@@ -111,6 +111,8 @@ export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] =
     moves: [...preferences(view), ...refused, ...ofSpares, ...steps, ...arrivals, ...more].map(withRefusals),
     draining: new Set([...cordons.keys(), ...holders].filter(isDrainedBySteps)),
     spares,
+    applicationOf: (unit) => records.owner.get(unit),
+    isUp: (id) => machines.has(id),
     metadataOf(id) {
       const machine = machines.get(id) ?? records.machineRecord.get(id)
       return machine && mergeMetadata(machine.metadata, view.dynamicMetadata.get(id))

@@ -5,14 +5,14 @@ import { ownHomeOf } from '@cluster/scheduler/internal'
 import { dataName, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { findSharedPlace } from '../../registry/backup-records.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
+import { splitCompanions } from '../../registry/data-copies.ts'
 import { placementFactsOf } from '../../registry/view-constraints.ts'
-import { companionsOf } from '../placement/placement-queries.ts'
 
-/** The set that a backup's service saves, from the texts of its companions. */
+/** The set that a backup's service saves, from the texts of its companions in the same application. */
 export function backupSetOf(view: ClusterView, job: string, application: string): BackupSet | undefined {
   if (!view.units.has(job) || job.includes('@.')) return undefined
-  const members = [job, ...companionsOf(view, job)]
-    .flatMap((name) => view.units.get(name) ?? [])
+  const members = splitCompanions(view, job, application)
+    .own.flatMap((name) => view.units.get(name) ?? [])
     .map(({ name, options, targetState }) => ({ name, options, isLaunched: targetState === 'launched' }))
   return readBackupSet(application, job, members)
 }
@@ -29,6 +29,16 @@ export function homeOfSet(view: ClusterView, { writers }: BackupSet): string | u
   const facts = placementFactsOf(view)
   const homeOf = (unit: Unit | undefined) => unit && ownHomeOf(unit, facts)
   return writers.map((name) => homeOf(view.units.get(name))).find((home) => home !== undefined)
+}
+
+/** A unit of another application that has a place of the set, and no other copy of it than that on the set's machine. */
+export function findForeignWriter(view: ClusterView, set: BackupSet) {
+  for (const holder of splitCompanions(view, set.unit, set.application).foreign) {
+    const [unit, owner = ''] = [view.units.get(holder), view.records.owner.get(holder)]
+    const place = unit && findSharedPlace(unit, set)
+    if (place !== undefined) return { holder, owner, data: dataName(place) }
+  }
+  return undefined
 }
 
 /**

@@ -10,7 +10,7 @@ import type { DataCopy } from '@cluster/scheduler/internal'
 import { belongsToPeer, findInheritedData, indexDataCopies, ownHomeOf } from '@cluster/scheduler/internal'
 import { describeUnit } from '@cluster/unit-file/internal'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
-import { findUnusedHomes, firstStartOf, listDataCopies, withCompanions } from '../../registry/data-copies.ts'
+import { findUnusedHomes, firstStartOf, listDataCopies, splitCompanions, withCompanions } from '../../registry/data-copies.ts'
 import type { DataLocations, DataRecordWrite, UnitData } from '../../registry/placement-codecs.ts'
 import { placementFactsOf } from '../../registry/view-constraints.ts'
 
@@ -199,17 +199,21 @@ export function untilContestedData({ units, records }: ClusterView, tasks: reado
 }
 
 /**
- * The units whose home moves with a unit: those of it and its companions that have a home of their own or get one when
- * they are placed, and the stopped units that would otherwise come back on the old copy of their data.
+ * The units whose home moves with a unit: those of it and its companions in the same application that have a home of
+ * their own or get one when they are placed, and the stopped units that would otherwise come back on the old copy of their data.
  */
 export function unitsWithOwnHome(view: ClusterView, name: string): readonly string[] {
   const facts = placementFactsOf(view)
-  const own = withCompanions(view, name).filter((each) => {
+  const own = splitCompanions(view, name).own.filter((each) => {
     const unit = view.units.get(each)
     return unit === undefined ? facts.homes.has(each) : unit.settings?.sticky || ownHomeOf(unit, facts) !== undefined
   })
   const copies = facts.dataCopies?.filter(({ unit, isFormer }) => !isFormer && facts.homes.has(unit)) ?? []
   const isMoving = isAmong(copies.filter(({ unit }) => own.includes(unit)))
-  const stopped = copies.filter((copy) => isMoving(copy) && view.units.get(copy.unit)?.targetState !== 'launched')
+  const { owner } = view.records
+  const isForeign = (unit: string): boolean => view.units.has(unit) && (owner.get(unit) ?? owner.get(name)) !== owner.get(name)
+  const stopped = copies.filter(
+    (copy) => isMoving(copy) && view.units.get(copy.unit)?.targetState !== 'launched' && !isForeign(copy.unit),
+  )
   return [...new Set([...own, ...stopped.map(({ unit }) => unit)])]
 }
