@@ -132,6 +132,7 @@ export const systemSuites = [
   installed('secret-delivery', 'containers', 'shop'),
   ...[
     'container-updates',
+    'data-claims',
     'data-faults',
     'docker',
     'exec',

@@ -14,7 +14,8 @@ volumes: {${volume}}
 networks: {front: {external: true}}
 `
 
-const proxy = 'name: edge\nservices: {proxy: {image: example.org/proxy:1, networks: [front]}}\nnetworks: {front: {name: front}}\n'
+const proxy =
+  'name: edge\nservices: {proxy: {image: example.org/proxy:1, networks: [front]}}\nnetworks: {front: {name: front}}\n'
 
 /** `one` and `two` run on one machine with the data `new`, and each has a backup of `old`. The first owns the network. */
 async function openSites(...order: readonly string[]) {
@@ -22,19 +23,25 @@ async function openSites(...order: readonly string[]) {
   const { world, cluster, succeed } = sites
   const write = (text: string): void => {
     for (const { backups } of cluster.machines)
-      if (text === 'old' || backups.disk.size > 0) for (const name of ['one', 'two']) backups.disk.set(`volume:${name}_data`, text)
+      if (text === 'old' || backups.disk.size > 0)
+        for (const name of ['one', 'two']) backups.disk.set(`volume:${name}_data`, text)
   }
   write('old')
   for (const name of order) {
     world.files.set(`${name}/compose.yaml`, name === 'edge' ? proxy : site(name))
-    await succeed(`secret set --yes ${name}/restic.env`, 'RESTIC_REPOSITORY=rest:https://backups/\nRESTIC_PASSWORD=sesame-sesame\n')
+    await succeed(
+      `secret set --yes ${name}/restic.env`,
+      'RESTIC_REPOSITORY=rest:https://backups/\nRESTIC_PASSWORD=sesame-sesame\n',
+    )
     await succeed(`apply --yes ${name}/`)
   }
   const [home = 0] = cluster.runsOn('one-app.service')
   for (const [index, { backups }] of cluster.machines.entries()) if (index !== home) backups.disk.clear()
   write('new')
   const served = (name: string) =>
-    cluster.runsOn(`${name}-app.service`).map((index) => [index, cluster.machine(index).backups.disk.get(`volume:${name}_data`)])
+    cluster
+      .runsOn(`${name}-app.service`)
+      .map((index) => [index, cluster.machine(index).backups.disk.get(`volume:${name}_data`)])
   return { ...sites, home, served }
 }
 
@@ -105,17 +112,23 @@ it.each([
   ['', 'three-app.service would write volume:two_data'],
 ])('no backup covers a volume that another application writes (%s)', async (backup, refusal) => {
   const { world, run, succeed } = await openSites('two', 'one')
-  await succeed('secret set --yes three/restic.env', 'RESTIC_REPOSITORY=rest:https://backups/\nRESTIC_PASSWORD=sesame-sesame\n')
+  await succeed(
+    'secret set --yes three/restic.env',
+    'RESTIC_REPOSITORY=rest:https://backups/\nRESTIC_PASSWORD=sesame-sesame\n',
+  )
   world.files.set('three/compose.yaml', site('three', { volume: 'data: {external: true, name: two_data}', backup }))
   expect(await run('apply --yes --force three/')).toMatchObject({ exit: 1, output: expect.stringContaining(refusal) })
 })
 
-it.each(['', ' --force'])('apply%s refuses a second copy on the data of production, with no advice about that', async (flag) => {
-  const { world, run, succeed } = await openBackupWorld()
-  const services = `app: {image: example.org/app:1, ports: ["8101:8000"]}, db: {image: example.org/db:1, volumes: ["/srv/notes/pg:/data"]}`
-  world.files.set('notes/compose.yaml', `services: {${services}}\n`)
-  await succeed('apply --yes notes/')
-  const { exit, output } = await run(`apply --yes notes/ --name notes-pr7${flag}`)
-  expect([exit, output]).toEqual([1, expect.stringContaining('that is the data of the application notes')])
-  expect(output).not.toMatch(/fleetctl \w+ notes-db|--leave-data|fit on no machine/)
-})
+it.each(['', ' --force'])(
+  'apply%s refuses a second copy on the data of production, with no advice about that',
+  async (flag) => {
+    const { world, run, succeed } = await openBackupWorld()
+    const services = `app: {image: example.org/app:1, ports: ["8101:8000"]}, db: {image: example.org/db:1, volumes: ["/srv/notes/pg:/data"]}`
+    world.files.set('notes/compose.yaml', `services: {${services}}\n`)
+    await succeed('apply --yes notes/')
+    const { exit, output } = await run(`apply --yes notes/ --name notes-pr7${flag}`)
+    expect([exit, output]).toEqual([1, expect.stringContaining('that is the data of the application notes')])
+    expect(output).not.toMatch(/fleetctl \w+ notes-db|--leave-data|fit on no machine/)
+  },
+)

@@ -17,7 +17,7 @@ import { zoneFilePath } from '@cluster/dns'
 import { createFleet, type Fleet, type StoreMembers, watchProbeIntervalMs } from '@cluster/fleet'
 import { withConsole } from '@cluster/fleet-api'
 import { createFileSetDirectory, createSecretSetDirectory } from '@cluster/fs'
-import { defaultCrlFileForCa, readReloadableTlsFiles, withGzip } from '@cluster/http'
+import { defaultCrlFileForCa, probeTcpAnswer, readReloadableTlsFiles, withGzip } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import { splitApiPrefix, withApiPrefix } from '@cluster/kv-client/internal'
@@ -170,6 +170,7 @@ async function startFleetd(
     units,
     age: await openMachineKey(config, log),
     prober: createHealthProber(units),
+    probePort: probeTcpAnswer,
     machine: { id, bootId, hostId, ...(await readMachineDetails(config)), ...publishedAddress(address.current()) },
     version,
     config: {

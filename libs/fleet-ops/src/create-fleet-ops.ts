@@ -18,7 +18,7 @@ import { listData } from './data/list-data.ts'
 import { requireArrived, requireSaved, requireVerified } from './data/outcome-errors.ts'
 import { requireBackup, runBackup } from './data/run-backup.ts'
 import { runVerification } from './data/run-verification.ts'
-import { followTransfer, hasLostItsHome, timeLeftMs } from './data/transfer.ts'
+import { followTransfer, isRestoreDueAgain, timeLeftMs } from './data/transfer.ts'
 import type { RebalanceMoveOutcome } from './effects/rebalance.ts'
 import {
   FleetOpsError,
@@ -231,7 +231,7 @@ async function transfer(
   if (started === 'no-such-unit') throw notFoundError(unit)
   const startMs = clock.monotonicMs()
   const outcome = await runOperation(followTransfer(context, started, { timeoutMs }), onEvent)
-  if (request.to !== undefined || !hasLostItsHome(outcome)) return requireArrived(outcome)
+  if (!isRestoreDueAgain(outcome, request.to)) return requireArrived(outcome)
   const again = { ...request, snapshot: outcome.transfer.snapshot?.id ?? request.snapshot, signal, onEvent }
   return await transfer(context, kind, unit, {
     ...again,

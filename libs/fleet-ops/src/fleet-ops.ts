@@ -117,7 +117,7 @@ export type DrainOptions = CallOptions &
     readonly movesData?: boolean | undefined
   }
 
-/** The options of `restore` and `moveWithData`. */
+/** The options of `restore` and `moveWithData`. Only a forced restore leaves a silent home whose address answers. */
 export type TransferOptions = CallOptions<TransferEvent> &
   Forcible & {
     /** The machine. Default: for a restore the unit's home, if it is up; otherwise the best other machine. */

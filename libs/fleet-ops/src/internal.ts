@@ -97,12 +97,13 @@ export {
   renderBackupOutcome,
   renderTransferOutcome,
   renderVerificationOutcome,
+  silentHomeText,
 } from './data/outcome-text.ts'
 export { requireBackup, runBackup, runFirstBackups } from './data/run-backup.ts'
 export { runVerification } from './data/run-verification.ts'
 export {
   followTransfer,
-  hasLostItsHome,
+  isRestoreDueAgain,
   predictTransferJobs,
   type TransferEvent,
   type TransferOutcome,

@@ -113,6 +113,7 @@ export type TestMachineOptions = {
           | 'clusterInfo'
           | 'memberDialer'
           | 'meter'
+          | 'probePort'
           | 'readLog'
           | 'rebooter'
           | 'remoteStore'

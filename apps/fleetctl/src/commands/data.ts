@@ -247,7 +247,9 @@ const restore = defineFleetSubcommand('data', {
     { line: 'fleetctl data restore --snapshot 4f2a9c01 db m3', about: 'An older snapshot, on another machine' },
   ],
   flags: {
-    force: booleanFlag({ help: 'Do not wait for running jobs, nor for other instances that are unavailable' }),
+    force: booleanFlag({
+      help: 'Do not wait for running jobs, nor for other instances that are unavailable; leave a silent home that answers',
+    }),
     snapshot: stringFlag({
       placeholder: 'ID',
       help: 'From "data list --snapshots"; default: the last good backup',

@@ -26,6 +26,7 @@ import {
   requireOneUnit,
   runOperation,
   shellQuoted,
+  silentHomeText,
   unknownNameError,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
@@ -41,7 +42,7 @@ import { transferData } from '../shared/transfers.ts'
 const moveFlags = {
   ...confirmationFlags,
   force: booleanFlag({
-    help: 'Do not wait for other instances of its group that are unavailable, nor for a running job',
+    help: 'Do not wait for other instances of its group that are unavailable, nor for a running job; leave a silent machine that answers',
   }),
   full: fullIdsFlag,
   leaveData: booleanFlag({ help: 'Move it even though its data stays behind; a sticky unit gets a new home' }),
@@ -93,7 +94,7 @@ export const command = defineFleetCommand({
 })
 
 async function previewMove({ context, flags, snapshot, name }: Move, to: string | undefined): Promise<Preview> {
-  const request = { kind: 'move', to, leavesData: flags.leaveData, isDryRun: true } as const
+  const request = { kind: 'move', to, leavesData: flags.leaveData, isForced: flags.force, isDryRun: true } as const
   const plan = await context.fleet.requestStep(name, request, context.signal)
   if (plan === 'no-such-unit') throw refusal(`Unit ${name} does not exist.`)
   const label = (id: string | undefined) =>
@@ -108,7 +109,9 @@ async function previewMove({ context, flags, snapshot, name }: Move, to: string 
   return {
     effects: [
       ...[name, ...plan.companions].map((unit) => `${unit} ${effect}`),
-      ...remarks.map(({ text }) => withMachineLabels(text, snapshot.knownMachines)),
+      ...[silentHomeText(plan.from, plan.homeAnswer) ?? [], remarks.map(({ text }) => text)]
+        .flat()
+        .map((text) => withMachineLabels(text, snapshot.knownMachines)),
     ],
     question: `Move ${name}?`,
     isHarmless: stays,

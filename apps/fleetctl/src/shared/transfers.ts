@@ -8,7 +8,7 @@ import {
   describeTransfer,
   describeTransferPlan,
   followTransfer,
-  hasLostItsHome,
+  isRestoreDueAgain,
   type MachinesById,
   predictTransferJobs,
   readKnownMachines,
@@ -22,7 +22,7 @@ import {
   unknownNameError,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
-import { printDone, printErrorLines, printStderr, refusalWith, withoutRepeats } from '../print/messages.ts'
+import { printDone, printErrorLines, printStderr, refusalsOf, refusalWith, withoutRepeats } from '../print/messages.ts'
 import { forTerminal, renderOutline } from '../print/outline.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { startStepProgress } from '../print/step-progress.ts'
@@ -77,8 +77,18 @@ export async function transferData(
   if (ended !== undefined) return ended
   // A backup may have run during the question. The operator has agreed to the snapshot and the machine that were shown.
   const agreed = transfer?.snapshot?.id ?? snapshot
-  const started = await start({ to: transfer?.to, snapshot: agreed })
   const startMs = clock.monotonicMs()
+  const startAgain = (): Promise<number> => {
+    const next = machine === undefined ? 'choosing another machine' : 'trying its address'
+    printStderr(context, ...renderOutline([`${unit}: ${transfer?.from} has become silent; ${next}`], machines))
+    const leftMs = timeLeftMs(timeoutMs, clock.monotonicMs() - startMs)
+    return transferData(context, flags, { kind, unit, machine, snapshot: agreed, timeoutMs: leftMs })
+  }
+  const started = await start({ to: transfer?.to, snapshot: agreed }).catch((error: unknown) => {
+    const hasLostHome = refusalsOf(error)?.[0]?.kind === 'home-down'
+    if (kind !== 'restore' || machine !== undefined || !hasLostHome) throw error
+  })
+  if (started === undefined) return await startAgain()
   const progress = startTransferProgress(context, machines)
   let outcome: TransferOutcome
   try {
@@ -88,11 +98,7 @@ export async function transferData(
     const intent = `the ${kind} of ${unit} continues; "fleetctl data list" shows it, and "fleetctl data cancel ${shellQuoted(unit)}" ends it`
     return printAbortedWait(context, intent, error)
   }
-  if (machine === undefined && hasLostItsHome(outcome)) {
-    printStderr(context, ...renderOutline([`${unit}: ${transfer?.to} is down; choosing another machine`], machines))
-    const leftMs = timeLeftMs(timeoutMs, clock.monotonicMs() - startMs)
-    return await transferData(context, flags, { kind, unit, machine, snapshot: agreed, timeoutMs: leftMs })
-  }
+  if (isRestoreDueAgain(outcome, machine)) return await startAgain()
   if (flags.output === 'json') printJson(io, transferJson(outcome))
   return printTransferOutcome(context, outcome, machines, flags)
 }

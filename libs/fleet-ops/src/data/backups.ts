@@ -150,9 +150,12 @@ export function describeBackup(backup: FleetBackup, nowMs: number): string {
 }
 
 /** Where a copy is that no unit uses. */
-export const describeCopy = ({ kind, machine, paths = [], atMs }: FleetBackup['copies'][number], nowMs: number) =>
+export const describeCopy = (
+  { kind, machine, paths = [], atMs, hasDiverged }: FleetBackup['copies'][number],
+  nowMs: number,
+) =>
   kind === 'left-behind'
-    ? `a copy was left behind on ${machine}, ${formatAge(nowMs - atMs)} ago`
+    ? `a copy was left behind on ${machine}, ${formatAge(nowMs - atMs)} ago${hasDiverged ? '; it may have writes that the home lacks' : ''}`
     : `a restore has set the earlier data aside on ${machine}, ${formatAge(nowMs - atMs)} ago: ${paths.join(', ')}`
 
 /** The progress of `runBackup`, before each pause. `isEarlierRun`: a run that began before the call has to end first. */

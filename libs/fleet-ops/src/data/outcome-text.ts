@@ -29,6 +29,15 @@ const present = (...lines: readonly (string | false | undefined)[]): readonly st
 const retryLines = (failure: BackupFailure | undefined, command: string, text = 'to try again'): readonly string[] =>
   present(failure?.hint, `${text}: ${command}`)
 
+/** The warning before data is started away from a silent home. `answer` is what its address has given. */
+export const silentHomeText = (home: string | undefined, answer: DataTransfer['homeAnswer']): string | undefined =>
+  answer &&
+  {
+    none: `${home} is silent, and its address gives no answer; it must be off, or it may go on taking writes that are then lost`,
+    machine: `${home} is silent, but still on; it must be off, or it may go on taking writes that are then lost`,
+    unit: `${home} is silent, but the unit still runs there; it must be off, or it goes on taking writes that are then lost`,
+  }[answer]
+
 /**
  * What a transfer will do.
  * @param backup the reply of a dry run of `startTransfer`
@@ -39,6 +48,10 @@ export function describeTransferPlan(backup: FleetBackup, wanted?: string): Line
   const { kind, from, to, snapshot, sinceMs: nowMs = 0 } = transfer ?? {}
   const companions = backup.units.filter((each) => each !== unit && !isBackupUnit(each))
   const withIt = companions.length > 0 && `with it: ${companions.join(', ')}`
+  const tied = (transfer?.tiedApplications ?? []).map(
+    (name) =>
+      `it may have to wait for the application ${name}, which must share its machine, and has its data elsewhere`,
+  )
   if (kind === 'move') {
     const size = latest?.bytes === undefined ? '' : ` (${formatBytes(latest.bytes)} at the last backup)`
     return [
@@ -48,6 +61,7 @@ export function describeTransferPlan(backup: FleetBackup, wanted?: string): Line
         `it runs during a first copy, and is then down for the final pass plus the whole restore${size}`,
         excluded.length > 0 && `not moved, because the backup leaves it out: ${excluded.join(', ')}`,
         `the data on ${from} stays there, as a copy that no unit uses`,
+        ...tied,
       ),
     ]
   }
@@ -62,6 +76,8 @@ export function describeTransferPlan(backup: FleetBackup, wanted?: string): Line
       excluded.length > 0 &&
         `${isElsewhere ? 'starts without' : 'leaves alone'} what the backup leaves out: ${excluded.join(', ')}`,
       isElsewhere && `the data on ${from} is left behind; the unit will not go back to it`,
+      silentHomeText(from, transfer?.homeAnswer),
+      ...tied,
     ),
   ]
 }

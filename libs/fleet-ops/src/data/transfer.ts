@@ -127,11 +127,15 @@ function createTransferArrivalCheck() {
 }
 
 /**
- * Whether a restore has failed because its machine, the home, was lost. A machine counts as up for some seconds after its
- * death, so a restore that has named no machine is then started again, and gets another one.
+ * Whether to start a restore again because it has lost its home, which counts as up for some seconds after its death. The
+ * new request tries the address of that home. A restore at the home gets another machine, unless the caller has named it.
  */
-export const hasLostItsHome = ({ transfer: { kind, from, to, failure } }: TransferOutcome): boolean =>
-  kind === 'restore' && from === to && failure?.kind === 'machine-lost'
+export const isRestoreDueAgain = (
+  { transfer: { kind, from, to, failure } }: TransferOutcome,
+  named: string | undefined,
+): boolean =>
+  failure?.kind === 'home-silent' ||
+  (kind === 'restore' && named === undefined && from === to && failure?.kind === 'machine-lost')
 
 /** The time that the caller may still wait, in milliseconds; `undefined` if it has set no timeout. */
 export const timeLeftMs = (timeoutMs: number | undefined, elapsedMs: number): number | undefined =>

@@ -120,7 +120,12 @@ function adviseOnAbsentHome(
   const elsewhere = `${text} on another machine`
   return known === undefined
     ? advise('is no longer in the cluster', { ...listCopies(owner), lastResort: { text: elsewhere, command } })
-    : advise('is down', { text: 'bring that machine back', lastResort: { text: `or ${elsewhere}`, command } })
+    : known.state === 'shut-down'
+      ? advise('has shut down', { text: 'bring that machine back', lastResort: { text: `or ${elsewhere}`, command } })
+      : advise('is silent, and may still run it', {
+          text: 'bring that machine back, or start its fleetd',
+          lastResort: { text: `or, once it is off, ${elsewhere}`, command },
+        })
 }
 
 const listCopies = (unit: string): Remedy => ({
@@ -143,7 +148,7 @@ function adviseOnLeftData(
   const name = machineArgument(first, machines)
   const goBack = `fleetctl move ${shellQuoted(unit)} ${name}`
   if (!isMachineUp(origin)) {
-    const remedy = { text: `${first} is down; when it is back`, command: goBack, lastResort: giveUp }
+    const remedy = { text: `${first} is not up; when it is back`, command: goBack, lastResort: giveUp }
     return subjectText('data', unit, summary, remedy, afterwards)
   }
   const uncordon = origin.cordon === undefined ? '' : `fleetctl uncordon ${name} && `

@@ -16,7 +16,7 @@ import {
 } from '@cluster/scheduler'
 import { indexCompanions } from '@cluster/scheduler/internal'
 import type { UnitOption } from '@cluster/unit-file/internal'
-import { type FleetSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
+import { type FleetSnapshot, tiedApplicationsOf, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 import { stepWaitsOf } from '../cluster/step-progress.ts'
 import { findBackup, findWayWithData } from '../data/backups.ts'
 import { createUnitSourceLookup, type UnitSource } from '../files/unit-source.ts'

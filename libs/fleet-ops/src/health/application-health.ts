@@ -3,10 +3,11 @@ import type { ApplicationStatus, FleetBackup } from '@cluster/fleet-api'
 import { systemClock } from '@cluster/prelude'
 import { isBackupUnit } from '@cluster/rollout'
 import { countReady } from '../applications/outcome-text.ts'
+import { machinesById } from '../cluster/machine-label.ts'
 import { type OpsContext, undefinedIfNotFound } from '../context.ts'
 import { instancesOf } from '../effects/rollout.ts'
 import { largeFileProblems } from './application-checks.ts'
-import { backupProblem } from './backup-checks.ts'
+import { backupProblem, divergenceProblems } from './backup-checks.ts'
 import { jobProblems } from './job-checks.ts'
 import type { ClusterProblem } from './problem.ts'
 
@@ -37,7 +38,12 @@ export async function readApplicationHealth(
     (each) => each.application === name,
   )
   const statusOf = (unit: string) => instances.find((each) => each.unit === unit)?.status
-  const backupProblems = backups.flatMap((backup) => backupProblem(backup, clock.nowMs(), statusOf) ?? [])
+  const hasDiverged = backups.some(({ copies }) => copies.some((copy) => copy.hasDiverged))
+  const machines = machinesById(hasDiverged ? await fleet.listKnownMachines(signal) : [])
+  const backupProblems = [
+    ...backups.flatMap((backup) => divergenceProblems(backup, machines)),
+    ...backups.flatMap((backup) => backupProblem(backup, clock.nowMs(), statusOf) ?? []),
+  ]
   const isCrashing = instances.some((each) => each.status.kind === 'restarting')
   const own = new Set(instances.map(({ unit }) => unit))
   const units = (await fleet.listUnits(signal)).filter((unit) => own.has(unit.name) && unit.lastRuns !== undefined)

@@ -1,6 +1,7 @@
 /** Reports backups that fail, are late or cannot be restored, and tells a pause for a backup or a transfer from an outage. Pure. */
 import { type FleetBackup, statusMeanings } from '@cluster/fleet-api'
 import { isBackupUnit, localRepositoryHint } from '@cluster/rollout'
+import { isMachineUp, type MachinesById, machineArgument, machinesById } from '../cluster/machine-label.ts'
 import {
   backupCommand,
   describeNewestCopy,
@@ -14,6 +15,7 @@ import {
   restoreRetryText,
   verifyCommand,
 } from '../data/backups.ts'
+import { leaveDataCommand } from '../explain/unit-data.ts'
 import { shellQuoted } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
 import { type ClusterProblem, subjectText } from './problem.ts'
@@ -28,13 +30,17 @@ const isStarting = (health: UnitHealth | undefined): boolean =>
 const resumptionMsMax = 25_000
 
 /** The problems of all backup sets, and the states of units that those, or the work under way, explain. */
-export function assessBackups({ homes, nowMs }: ClusterFacts, healths: readonly UnitHealth[]) {
+export function assessBackups({ homes, knownMachines, nowMs }: ClusterFacts, healths: readonly UnitHealth[]) {
   const backups = homes?.backups ?? []
   const setOf = new Map(backups.flatMap((backup) => backup.units.map((unit) => [unit, backup] as const)))
   const healthOf = new Map(
     backups.length === 0 ? [] : healths.flatMap((each) => (setOf.has(each.name) ? [[each.name, each] as const] : [])),
   )
-  const problems = backups.flatMap((backup) => backupProblem(backup, nowMs, (unit) => healthOf.get(unit)) ?? [])
+  const machines = machinesById(backups.length === 0 ? [] : knownMachines)
+  const problems = [
+    ...backups.flatMap((backup) => divergenceProblems(backup, machines)),
+    ...backups.flatMap((backup) => backupProblem(backup, nowMs, (unit) => healthOf.get(unit)) ?? []),
+  ]
   const isBackingUp = ({ job, mode }: FleetBackup): boolean =>
     mode === 'stop' && healthOf.get(job)?.state?.activeState === 'activating'
   const hasJustBackedUp = ({ mode, lastRun }: FleetBackup): boolean =>
@@ -73,6 +79,33 @@ export function assessBackups({ homes, nowMs }: ClusterFacts, healths: readonly 
       return about === backup?.job && problems.some((own) => own.code === 'backup-failed' && own.about === backup.unit)
     },
   }
+}
+
+/** A problem for each former home that has run the set after a restore. While that machine is silent, no remedy would work. */
+export function divergenceProblems(
+  { unit: about, copies }: FleetBackup,
+  machines: MachinesById,
+): readonly ClusterProblem[] {
+  return copies.flatMap(({ machine: formerHome, hasDiverged }) => {
+    if (!hasDiverged || !isMachineUp(machines.get(formerHome))) return []
+    const [unit, machine] = [shellQuoted(about), machineArgument(formerHome, machines)]
+    const text = subjectText(
+      'data',
+      about,
+      `has two copies of its data: it went on running on ${formerHome} after its restore elsewhere`,
+      {
+        text: 'choose one; see',
+        command: `fleetctl data list ${unit}`,
+        lastResort: {
+          text: 'to keep the restored copy, and delete the other',
+          command: `fleetctl data remove ${unit} ${machine}`,
+        },
+      },
+      'each copy may have writes that the other lacks',
+      `to go back to the copy on ${formerHome}, which deletes neither: ${leaveDataCommand(about, machine)}`,
+    )
+    return { code: 'diverged' as const, about, formerHome, ...text }
+  })
 }
 
 /**

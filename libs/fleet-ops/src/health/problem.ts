@@ -135,6 +135,7 @@ export type Finding =
       { addresses: readonly string[]; cause: 'restore' | 'recover' | 'image'; isLater: boolean }
     >
   | About<'backup-late' | 'backup-local'>
+  | About<'diverged', { formerHome: string }>
   | About<'apart-from-data', { dataOn: readonly string[] }>
 
 /** What follows from a finding. The texts name machines by their full ID, which printers replace by a label. */

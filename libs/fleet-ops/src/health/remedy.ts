@@ -37,6 +37,7 @@ const irreversibleWords = [
   ...['recover', 'restore', 'rejoin'].map((verb) => ['cluster', verb]),
   ['store', 'remove'],
   ['data', 'restore'],
+  ['data', 'remove'],
   ['fleetctl', 'destroy'],
   ['--force'],
   ['--leave-data'],

@@ -19,7 +19,7 @@ const transferRequest = wireObject({
     ),
   ),
   isForced: withOpenApiDescription(
-    'Wait neither for running jobs nor for instances that are unavailable already',
+    'Wait neither for running jobs nor for instances that are unavailable already; go on although a silent home answers',
     v.optional(v.boolean()),
   ),
   isDryRun,

@@ -65,6 +65,8 @@ const transferFacts = [
     unit: text,
   }),
   fact(['data-incomplete', 'home-down', 'unit-gone'], { unit: text }),
+  // The home is silent, but `address` answers. `port` is set if one of the units' own has accepted a connection.
+  fact(['home-answers'], { unit: text, machine: text, address: text, port: v.optional(count) }),
   fact(['already-there'], { unit: text, machine: text }),
   fact(['transfer-under-way'], { unit: text, transfer: transferKind }),
   // `detail` names the other unit and its data.

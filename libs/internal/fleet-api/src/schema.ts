@@ -7,6 +7,7 @@
 import {
   dataCopySchema,
   dataFailureSchema,
+  homeAnswerSchema,
   instanceFailureSchema,
   repositoryHostSchema,
   snapshotSchema,
@@ -453,12 +454,16 @@ export const stepRequest = wireObject(
   invalidStepRequest,
 )
 
+const homeAnswerText =
+  'Present if the home is silent: whether a port of the unit has answered at its address, only the machine, or none'
+
 export const stepRequestResult = wireObject({
   companions: withOpenApiDescription(
     'move: the units that are tied to it by MachineOf=, and move with it',
     stringArray,
   ),
   from: withOpenApiDescription('move: its machine, or its home', optionalString),
+  homeAnswer: withOpenApiDescription(homeAnswerText, v.optional(homeAnswerSchema)),
   to: withOpenApiDescription(
     'move: where it would go now; absent if a destroyed unit has only lost its home',
     optionalString,
@@ -565,7 +570,7 @@ export const backup = wireObject({
     v.array(dataCopySchema),
   ),
   transfer: withOpenApiDescription(
-    'The latest move or restore. keepsStopped: the units have no usable data, and wait until a restore is done',
+    'The latest move or restore. keepsStopped: the units have no usable data, and wait until a restore is done. homeAnswer: as for a step request. tiedApplications: others that must share the machine, and whose data is elsewhere',
     v.optional(
       v.object({
         id: v.string(),
@@ -576,6 +581,8 @@ export const backup = wireObject({
         sinceMs: v.number(),
         snapshot: v.optional(snapshotSchema),
         keepsStopped: v.optional(v.literal(true)),
+        homeAnswer: v.optional(homeAnswerSchema),
+        tiedApplications: v.optional(stringArray),
         failure: v.optional(dataFailureSchema),
         skipped: v.optional(stringArray),
         stripped: v.optional(stringArray),

@@ -91,7 +91,15 @@ export type FleetMachine = {
 /** The options of `createFleet`: the store, the unit manager, the machine, and the ports of optional features. */
 export type FleetOptions = Pick<
   ApiContext,
-  'authority' | 'certificates' | 'clusterInfo' | 'store' | 'remoteStore' | 'storeConflicts' | 'audit' | 'metricsText'
+  | 'authority'
+  | 'certificates'
+  | 'clusterInfo'
+  | 'store'
+  | 'remoteStore'
+  | 'storeConflicts'
+  | 'audit'
+  | 'metricsText'
+  | 'probePort'
 > & {
   readonly kv: Kv
   readonly units: UnitManager
@@ -203,7 +211,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const { largeFiles, largeFileQuotaBytes } = context
   const agent = config.isAgent ? here.machine : undefined
   const settings = { prefix: config.prefix, policy, version, agent, largeFileQuotaBytes }
-  const workers = startWorker && createWorkerPool({ ...context, startWorker, settings })
+  const workers = startWorker && createWorkerPool({ ...context, probePort: options.probePort, startWorker, settings })
   const remoteStore = storeAccess && { list: storeAccess.list, observer: here.machine }
   const controllers: readonly Controller[] = [
     ...agentControllers(context),

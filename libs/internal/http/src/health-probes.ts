@@ -28,6 +28,17 @@ export async function probeTcpServer(probe: ServerProbe, signal: AbortSignal): P
   return failure && `TCP ${hostAndPort(probe)}: ${describeCode(failure)}`
 }
 
+/** Opens a connection and closes it. `reset`: a host has refused it, so one is there. `none`: any other failure. */
+export async function probeTcpAnswer({
+  address,
+  port,
+  timeoutMs,
+}: ServerProbe): Promise<'accepted' | 'reset' | 'none'> {
+  const failure = await probeTcpPort(address, port, { timeoutMs })
+  if (failure === undefined) return 'accepted'
+  return failure === 'ECONNREFUSED' || failure === 'ECONNRESET' ? 'reset' : 'none'
+}
+
 /**
  * Sends a GET on a new connection, and follows no redirect. Resolves to why it failed, or to `undefined` for 200 to 399.
  * `host` is the `Host` header, from which Node takes the server name for TLS. As in Kubernetes, the certificate is not

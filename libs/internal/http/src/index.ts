@@ -59,7 +59,7 @@ export {
   type StreamedBody,
   textResponse,
 } from './handler.ts'
-export { probeHttpServer, probeTcpServer, type ServerProbe } from './health-probes.ts'
+export { probeHttpServer, probeTcpAnswer, probeTcpServer, type ServerProbe } from './health-probes.ts'
 export type { Http2Acceptor, Http2Connection, Http2Handover } from './http2-handover.ts'
 export { isIpAddress } from './ip-address.ts'
 export { defaultExchangeLimits, defaultServeLimits, handshakeLimits, processWideListenerLimits } from './limits.ts'

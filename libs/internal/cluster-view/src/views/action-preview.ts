@@ -135,7 +135,11 @@ function remarksOn(
       const text = action.leavesData
         ? `No data is copied: that of ${data.owner} stays on ${label(data.home)}.`
         : `${data.owner} has its data on ${label(data.home)}, so fleetd moves it only with ${way?.kind === 'with-data' ? '--with-data or ' : ''}--leave-data.`
-      return { notes: [note(text, 'waiting'), ...(way ? [note(`To ${way.text}: ${way.command}`)] : [])] }
+      const mustBeOff = action.leavesData && !cluster.snapshot().machines.has(data.home)
+      const warning = mustBeOff
+        ? [note(`${label(data.home)} is silent. It must be off, or it may go on taking writes.`, 'waiting')]
+        : []
+      return { notes: [note(text, 'waiting'), ...warning, ...(way ? [note(`To ${way.text}: ${way.command}`)] : [])] }
     }
     case 'reboot':
       return remarksOnReboot(cluster, action.machines)

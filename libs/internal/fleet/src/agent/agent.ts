@@ -10,6 +10,7 @@
 import { createTrigger } from '@cluster/prelude'
 import type { Policy } from '@cluster/scheduler'
 import { type MachineTargetUnits, planMachine, type TargetUnit } from '@cluster/scheduler/internal'
+import type { UnitRuntimeState } from '@cluster/unit-manager'
 import type { NameMirror } from '../name-mirror.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
@@ -50,6 +51,8 @@ export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onBackgroundStep
     readonly storeIdentity: StoreIdentity
     readonly registrationStatus: () => RegistrationStatus
     readonly claims: Pick<AtMostOneClaims, 'keep' | 'of'>
+    /** Gets the states of the units in each round, before the agent acts on them. */
+    readonly onObserved?: (view: ClusterView, runtimes: ReadonlyMap<string, UnitRuntimeState>) => void
     /** Time between two rounds when nothing triggers one. */
     readonly intervalMs: number
   }
@@ -145,6 +148,7 @@ export function createAgent(options: AgentOptions) {
     if (view === undefined || status === 'joining') return Number.POSITIVE_INFINITY
     const runtimes = await runtimeCache.list()
     claims.keep(runtimes)
+    options.onObserved?.(view, runtimes)
     const checkpoint = checkpointer.record()
     if (observeUnits(managed, { runtimes, view, here, checkpoint, nowMs: clock.monotonicMs(), random })) onActed()
     if (status === 'displaced') return await runSteps(planDuplicateUnloads(runtimes, view, ownId), view, new Map())

@@ -47,6 +47,7 @@ export function agentControllers(shared: AgentContext): readonly Controller[] {
     readBlob: context.registry.blobs.read,
     intervalMs: agentIntervalMs,
     onActed: (): void => publisher.notify(),
+    onObserved: (view, runtimes): void => dataTasks.noteRuns(view, runtimes),
   })
   const healthMonitor = createHealthMonitor(context, (): void => {
     publisher.notify()

@@ -3,7 +3,7 @@
  * restores and verifications, and reports the results to the leader. See docs/decisions/043-backups.md.
  */
 import { isKvError } from '@cluster/kv'
-import { createTrigger, describeError } from '@cluster/prelude'
+import { createTrigger, describeError, getOrCreate } from '@cluster/prelude'
 import {
   type BackupOrders,
   type BackupRecord,
@@ -18,6 +18,7 @@ import {
   isTransferring,
   knowsRepository,
   runningVerificationOf,
+  mayDivergeOn,
   type Transfer,
   taskMachineOf,
   taskResultSchema,
@@ -45,6 +46,8 @@ type Tracked = {
   verification?: Omit<Task, 'phase'> | undefined
   /** The invocations of the units when the final pass of this transfer began. */
   stopped?: { readonly id: string; readonly invocations: readonly string[] } | undefined
+  /** A unit of the set was running on this former home. It is reported until the record has it. */
+  hasDiverged?: true | undefined
   reported?: { readonly text: string; readonly atMs: number } | undefined
 }
 
@@ -225,14 +228,25 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       isPolling ||= mayAsk
       isBackingUp ||= isHere && activeState === 'activating'
       const pause = mayAsk && (await dataJobs?.isPauseWanted(job)) ? invocationId : undefined
-      await publish(job, state, { run, pause, task, verification }, signal)
-      if (!isHere && !isTransferring(record?.transfer) && state.verification === undefined) tracked.delete(job)
+      await publish(job, state, { run, pause, hasDiverged: state.hasDiverged, task, verification }, signal)
+      if (record === undefined || !mayDivergeOn(record, here.machine)) state.hasDiverged = undefined
+      if (!isHere && !isTransferring(record?.transfer) && !state.verification && !state.hasDiverged) tracked.delete(job)
     }
     if (isPolling || isBackingUp) return isPolling ? pausePollMs : resultPollMs
     return [...tracked.values()].some(({ reported }) => reported !== undefined) ? reportAgainMs : idleMs
   }
 
   return {
+    /** Call this with the states of the units before the agent acts on them: it stops those of a former home at once. */
+    noteRuns(view: ClusterView, runtimes: Runtimes): void {
+      for (const [job, record] of view.records.backup) {
+        const isStray = (unit: string): boolean =>
+          !hasEnded(runtimes.get(unit)?.activeState ?? 'inactive') && view.units.get(unit)?.machine !== here.machine
+        if (!mayDivergeOn(record, here.machine) || !record.set.writers.some(isStray)) continue
+        getOrCreate(tracked, job, (): Tracked => ({ orders: '' })).hasDiverged = true
+        trigger.notify()
+      }
+    },
     /** Call this when a unit or the result of its health check has changed. */
     notify: (): void => void (tracked.size > 0 && trigger.notify()),
     async run(signal: AbortSignal): Promise<void> {

@@ -66,6 +66,11 @@ export type StoreMembers = {
   readonly remove: (id: string, options: { readonly isForced: boolean }) => Promise<void>
 }
 
+export type PortQuestion = { readonly address: string; readonly port: number; readonly timeoutMs: number }
+
+/** Opens a TCP connection and closes it, without sending anything. `reset`: the host has refused it. Never rejects. */
+export type ProbePort = (question: PortQuestion) => Promise<'accepted' | 'reset' | 'none'>
+
 /** The inputs of a prediction that are not in the registry. */
 export type DaemonFacts = {
   readonly store: FleetStoreMembership | 'unknown' | undefined
@@ -124,6 +129,8 @@ export type ApiContext = {
   readonly largeFileQuotaBytes?: number | undefined
   readonly readUsage?: ReadMachineUsage | undefined
   readonly probeMachines?: ProbeMachines | undefined
+  /** Tries the address of a silent machine. Without it, no such machine answers. */
+  readonly probePort?: ProbePort | undefined
   /** Absent on a machine that cannot be a keeper of the cluster's key. */
   readonly vault?: Vault | undefined
   /** Lists the machines' certificates. Absent if they have none. */

@@ -163,7 +163,9 @@ export function createDataPlanner(application: string, plan: Plan, view: Cluster
       const taken = stickyUnitsOf(group)
         .flatMap((unit) => newKeysOf(unit).flatMap((data) => checkCopies(unit, data) ?? []))
         .find((refusal) => refusal.kind === 'data-in-use' && isForeign(refusal.holder))
-      const units = group.instances.flatMap(({ unit, change }) => (change === 'remove' ? [] : (after.units.get(unit) ?? [])))
+      const units = group.instances.flatMap(({ unit, change }) =>
+        change === 'remove' ? [] : (after.units.get(unit) ?? []),
+      )
       const found = taken ?? units.flatMap((unit) => checkSharedBackup(unit) ?? [])[0]
       return found && { ...found, source: group.source }
     },

@@ -64,7 +64,10 @@ function describe(refusal: RefusalFact, nameOf: MachineNamer): RefusalText {
       const { unit, holder, machine, data, owner } = refusal
       const text = `${unit} names ${data}, which ${holder} uses on ${machine}`
       if (owner !== undefined)
-        return { text, hint: `that is the data of the application ${owner}: give ${unit} another name or path for its own` }
+        return {
+          text,
+          hint: `that is the data of the application ${owner}: give ${unit} another name or path for its own`,
+        }
       return {
         text,
         hint: `give the data another name, or share it with MachineOf=${holder}; to replace ${holder}, first: fleetctl destroy ${holder}`,
@@ -128,7 +131,18 @@ function describe(refusal: RefusalFact, nameOf: MachineNamer): RefusalText {
     case 'data-incomplete':
       return { text: `${refusal.unit} has no complete data`, hint: restoreLastHint(refusal.unit) }
     case 'home-down':
-      return { text: `the machine with the data of ${refusal.unit} is down`, hint: restoreLastHint(refusal.unit) }
+      return { text: `the machine with the data of ${refusal.unit} is silent`, hint: restoreLastHint(refusal.unit) }
+    case 'home-answers': {
+      const { unit, machine, address, port } = refusal
+      return {
+        text:
+          port === undefined
+            ? `${unit} may still run on ${machine}: its fleetd is silent, but the machine answers at ${address}`
+            : `${unit} still runs on ${machine}: its fleetd is silent, but port ${port} of ${address} accepts connections`,
+        reasons: [`start fleetd there; on ${machine}: systemctl start fleetd`],
+        hint: 'or power that machine off first. With --force, two instances may take writes, and those of one are lost',
+      }
+    }
     case 'unit-gone':
       return { text: `${refusal.unit} does not exist`, hint: 'apply its application again' }
     case 'already-there':

@@ -12,6 +12,7 @@ import type { RouteHandler } from './context.ts'
 import { described, toFailure } from './fact-message.ts'
 import { planMove } from './plan-move.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
+import { trySilentHome } from './silent-home.ts'
 import { cancelPendingStop, storeRequest } from './step-requests.ts'
 import { toBackup } from './transfers.ts'
 import { requireReadableUnit, unitNotFoundReply } from './units.ts'
@@ -133,7 +134,11 @@ export const requestStep: RouteHandler<'requestStep'> = async (context, call) =>
     return errorReply(409, `the data of ${name} is being moved or restored; to end that: fleetctl data cancel ${name}`)
   const plan = planMove(view, policy, name, { to: input.to, leavesData: input.leavesData === true })
   if (!plan.ok) return plan.error
-  const { request, writes, ...move } = plan.value
+  const { request, writes, ...planned } = plan.value
+  const leaving = { unit: name, units: [name, ...planned.companions], home: planned.from, isForced }
+  const answer = await trySilentHome(context, view, leaving, signal)
+  if (!answer.ok) return answer.error
+  const move = { ...planned, homeAnswer: answer.value }
   if (input.isDryRun) return move
   // No abort signal is passed: these writes belong together. The request comes first, because the engine withdraws
   // `leaving` from a data location if no move is under way.

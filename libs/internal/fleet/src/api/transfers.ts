@@ -21,9 +21,11 @@ import { nextCalendarTime } from '@cluster/unit-manager'
 import { backupSetOf, findForeignWriter, findTransferRival, homeOfSet, secretOf } from '../leader/backups/backup-queries.ts'
 import { backupRecordOf, isBackupJob, type NamedBackupRecord } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
+import { splitCompanions } from '../registry/data-copies.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { planMove } from './plan-move.ts'
 import { type ErrorReply, errorReply, refusalReply } from './reply.ts'
+import { trySilentHome } from './silent-home.ts'
 import { unitNotFoundReply } from './units.ts'
 
 type Asked = RouteInput<Routes['startTransfer']>
@@ -52,10 +54,15 @@ export const startTransfer: RouteHandler<'startTransfer'> = async (context, call
     const secret = secretOf(wanted.get(job)?.text ?? view.units.get(job)?.text ?? '')
     if (secret === undefined) return refuse({ kind: 'no-backup', unit: name })
     const planned = planTransfer(view, context.policy, record, input)
+    if (!planned.ok) return planned
+    const { unit, units } = record.set
+    const leavingHome = { unit, units, home: planned.value.from, isForced: input.isForced }
+    const answer = await trySilentHome(context, view, leavingHome, signal)
+    if (!answer.ok) return answer
     const nowMs = Math.floor(context.nowMs())
     // The agents tell transfers apart by their IDs.
     const id = String(Math.max(nowMs, Number(record.transfer?.id ?? 0) + 1))
-    return planned.ok ? ok({ ...record, transfer: { ...planned.value, id, sinceMs: nowMs, secret } }) : planned
+    return ok({ ...record, transfer: { ...planned.value, id, sinceMs: nowMs, secret, homeAnswer: answer.value } })
   })
 }
 
@@ -165,6 +172,7 @@ function planTransfer(
     if (keepsStopped) return refuse({ kind: 'data-incomplete', unit })
     if (asked.to === from) return refuse({ kind: 'already-there', unit, machine: from })
   }
+  if (!isHomeUp && asked.to !== undefined && asked.to === from) return refuse({ kind: 'home-down', unit })
   const staysHome = kind === 'restore' && isHomeUp && (asked.to ?? from) === from
   const moved = staysHome ? ok({ to: from }) : planMove(view, policy, unit, { to: asked.to, leavesData: true })
   if (!moved.ok) return moved
@@ -172,7 +180,10 @@ function planTransfer(
   if (to === undefined) return refuse({ kind: 'unit-gone', unit })
   const rival = findTransferRival(view, set, { kind, from, to })
   if (rival !== undefined) return refuse({ kind: 'data-rival', unit, machine: to, detail: rival })
-  const common = { kind, from, to, isForced: asked.isForced || undefined }
+  const { home, owner } = view.records
+  const apart = splitCompanions(view, unit).foreign.filter((peer) => (home.get(peer) ?? to) !== to)
+  const tiedApplications = apart.length === 0 ? undefined : [...new Set(apart.flatMap((peer) => owner.get(peer) ?? []))]
+  const common = { kind, from, to, isForced: asked.isForced || undefined, tiedApplications }
   if (kind === 'move') return ok({ ...common, phase: 'live' })
   const known = [latest ?? [], lastRun?.snapshots ?? []].flat().filter(({ id }) => id.startsWith(named ?? ''))
   const snapshot = named === undefined ? latest : known[0]

@@ -198,7 +198,8 @@ export function createViewEvents(times: UnitTimes, onEvent: (event: ServerEvent)
     // A new text may tie a unit to another application.
     const hasNewText = (name: string): boolean => view.units.get(name)?.hash !== before?.units.get(name)?.hash
     const mayTie = view.records.home.size > 0 && (hasChanged('owner') || [...units].some(hasNewText))
-    if (mayTie || hasChanged('backup', 'home', 'dataLocations', 'unitData')) emit({ kind: 'homes', homes: toHomes(view) })
+    if (mayTie || hasChanged('backup', 'home', 'dataLocations', 'unitData'))
+      emit({ kind: 'homes', homes: toHomes(view) })
     if (isAging || hasChanged('steps', 'stepRequest', 'application'))
       emit({ kind: 'steps', steps: toSteps(view, nowMs) })
     previous = input

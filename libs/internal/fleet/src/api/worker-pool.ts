@@ -5,6 +5,7 @@ import { yieldToEventLoop } from '@cluster/prelude'
 import type { FleetEvents } from '../events.ts'
 import { createSemaphore, withPermit } from '../semaphore.ts'
 import type { ProbeMachines } from '../streams/probe-paths.ts'
+import type { ProbePort } from './context.ts'
 import { errorReply, errorResponse } from './reply.ts'
 import type { ApiWorker } from './worker-port.ts'
 import {
@@ -31,6 +32,7 @@ type PoolOptions = {
   readonly settings: WorkerSettings
   readonly kv: Kv
   readonly probeMachines?: ProbeMachines | undefined
+  readonly probePort?: ProbePort | undefined
   readonly clock: Pick<Clock, 'sleep'>
   readonly events: Pick<FleetEvents, 'apiFailed'>
 }
@@ -47,6 +49,7 @@ export function createWorkerPool({
   settings,
   kv,
   probeMachines = async () => new Map(),
+  probePort = async () => 'none',
   clock,
   events,
 }: PoolOptions) {
@@ -112,6 +115,8 @@ export function createWorkerPool({
           )
         } else if (message.type === 'probe') {
           void probeMachines(message.question).then((value) => post({ type: 'returned', id: message.id, value }))
+        } else if (message.type === 'probe-port') {
+          void probePort(message.question).then((value) => post({ type: 'returned', id: message.id, value }))
         } else if (message.type === 'failure') {
           events.apiFailed(decodeError(message.error), { method: job.request.method, path: job.request.path })
         } else {

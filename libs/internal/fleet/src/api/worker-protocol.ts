@@ -5,14 +5,14 @@ import type { HttpRequest, HttpResponse } from '@cluster/http'
 import type { DeleteOptions, KvEntry, PutOptions, RangeOptions } from '@cluster/kv'
 import { ClusterError, isClusterError } from '@cluster/prelude'
 import type { PathQuestion } from '../streams/probe-paths.ts'
-import type { ApiContext, RouteRequest } from './context.ts'
+import type { ApiContext, PortQuestion, RouteRequest } from './context.ts'
 
 /** Most unit files are smaller, and should not wait for a thread to start. */
 const largeBodyBytes = 4096
 
 /**
  * The size of the body from which a route runs in a worker thread: 0 if a small request can be costly too. The handlers
- * of these routes get the context of `createStoreContext`, which has the store, and of the optional ports only `probeMachines`.
+ * of these routes get the context of `createStoreContext`, which has the store, and of the optional ports only the two probes.
  */
 export const workerRoutes: ReadonlyMap<string, number> = new Map<RouteName, number>([
   ['whatIf', 0],
@@ -77,6 +77,7 @@ export type MessageToWorker =
 export type MessageFromWorker =
   | { readonly type: 'call'; readonly id: number; readonly call: StoreCall }
   | { readonly type: 'probe'; readonly id: number; readonly question: PathQuestion }
+  | { readonly type: 'probe-port'; readonly id: number; readonly question: PortQuestion }
   | { readonly type: 'failure'; readonly error: EncodedError }
   | { readonly type: 'result'; readonly result: JobResult }
 

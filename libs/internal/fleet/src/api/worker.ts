@@ -39,11 +39,15 @@ export function serveApiWorker(port: Pick<ApiWorker, 'postMessage' | 'on'>, cloc
       throw new KvError('kv/invalid-argument', 'a worker thread of the API cannot watch the store')
     },
   }
-  const probeMachines: ApiContext['probeMachines'] = (question) =>
-    new Promise((resolve, reject) => {
+  const ask = <Value>(messageOf: (id: number) => MessageFromWorker) =>
+    new Promise<Value>((resolve, reject) => {
       pending.set(++lastId, { resolve, reject, entries: [] })
-      post({ type: 'probe', id: lastId, question })
+      post(messageOf(lastId))
     })
+  const probes: Pick<ApiContext, 'probeMachines' | 'probePort'> = {
+    probeMachines: (question) => ask((id) => ({ type: 'probe', id, question })),
+    probePort: (question) => ask((id) => ({ type: 'probe-port', id, question })),
+  }
   const onFailure = (error: unknown): void => post({ type: 'failure', error: encodeError(error) })
   let context: ApiContext | undefined
   let client = new AbortController()
@@ -51,7 +55,7 @@ export function serveApiWorker(port: Pick<ApiWorker, 'postMessage' | 'on'>, cloc
   port.on('message', (message: MessageToWorker) => {
     if (message.type === 'job') {
       const { job, settings } = message
-      context ??= { ...createStoreContext({ ...settings, kv, clock, onFailure }), ...settings, probeMachines }
+      context ??= { ...createStoreContext({ ...settings, kv, clock, onFailure }), ...settings, ...probes }
       client = new AbortController()
       void runJob({ ...context, daemonFacts: job.daemonFacts }, job, client.signal).then((result) =>
         post({ type: 'result', result }),

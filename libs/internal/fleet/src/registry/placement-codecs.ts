@@ -25,6 +25,8 @@ export type UnitData = {
   readonly successorOf?: string | undefined
   /** Present until a program has run on `machine`, the first home: see `firstStartOf`. */
   readonly firstStart?: { readonly machine: string; readonly status: 'pending' | 'failed' } | undefined
+  /** The last address of a home whose machine was revoked, forgotten or replaced. That machine may still run the unit. */
+  readonly removedHome?: { readonly home: string; readonly address: string } | undefined
 }
 
 export const unitData = jsonCodec<UnitData>(
@@ -33,6 +35,7 @@ export const unitData = jsonCodec<UnitData>(
     former: v.optional(v.array(v.object({ data: v.string(), machine: v.string() }))),
     successorOf: v.optional(v.string()),
     firstStart: v.optional(v.object({ machine: v.string(), status: v.picklist(['pending', 'failed']) })),
+    removedHome: v.optional(v.object({ home: v.string(), address: v.string() })),
   }),
 )
 

@@ -50,6 +50,7 @@ export async function removeMachineRecords(
       await kv.delete(key, { onlyIf: { kind: 'revision', revision }, signal })
     })
 
+  await keepAddressWithData(kv, keyspace, machine, keep === 'identity' ? replacedMachineId(machine) : machine, signal)
   if (keep === 'identity') await pinMetadata(kv, keyspace, machine, signal)
   if (keep === 'identity') await markDataReplaced(kv, keyspace, machine, signal)
   // Completion records go before the presence, so that the next machine of a unit does not inherit them.
@@ -101,6 +102,25 @@ export async function removeMachineRecords(
   }
   const fencingTimeoutMs = Math.max(agentTtlSeconds, agentTtlSecondsMax) * 1000
   return { claims: await shortenClaims(kv, keyspace, machine, fencingTimeoutMs, signal) }
+}
+
+/**
+ * Stores the machine's address with each unit whose home it is, because a restore must still try it.
+ * @param home what those homes will be
+ */
+async function keepAddressWithData(kv: Kv, keyspace: Keyspace, machine: string, home: string, signal?: AbortSignal) {
+  const keys = createKeyClient(kv, keyspace, 'engine')
+  const address = (await keys.machineRecord(machine).get(signal))?.publicIp
+  if (!address) return
+  for (const { key, value } of (await kv.range(keyspace.homes, signal)).entries) {
+    const meaning = keyspace.parse(key)
+    if (meaning.kind !== 'home' || value !== machine) continue
+    const record = keys.unitData(meaning.unit)
+    for (let before = await record.get(signal); before !== undefined; before = await record.get(signal)) {
+      const after = { ...before, removedHome: { home, address } }
+      if ((await record.put(after, { onlyIf: record.holds(before), signal })).ok) break
+    }
+  }
 }
 
 /** Keeps the metadata from the machine's fleet.conf for its successor, which has another fleet.conf. */

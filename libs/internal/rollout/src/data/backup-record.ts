@@ -27,6 +27,11 @@ export const transferPhases = [
 /** The `SecretSet=` of the backup's service, with the version and `--only` of its secret. */
 const secretSchema = v.object({ sha256: v.string(), version: v.number(), only: names })
 
+/** What has answered at the address of a silent home: a port of the `unit`, only the `machine`, or `none`. */
+export const homeAnswerSchema = v.picklist(['unit', 'machine', 'none'])
+
+export type HomeAnswer = v.InferOutput<typeof homeAnswerSchema>
+
 const transferSchema = v.object({
   id: v.string(),
   kind: v.picklist(['move', 'restore']),
@@ -44,6 +49,10 @@ const transferSchema = v.object({
   /** The leader grants it to `to`. */
   secret: secretSchema,
   isForced: flag,
+  /** `restore`: present if the home was silent when the restore began. Any other home stops the units before it changes. */
+  homeAnswer: v.optional(homeAnswerSchema),
+  /** The other applications that must share the machine, and whose data is not on `to`. */
+  tiedApplications: v.optional(names),
   /** The home has no usable data, so the units stay stopped until a restore is done, also after a failure. */
   keepsStopped: flag,
   /** `apply --restore` has asked for it, so the units may not exist yet. It is dropped after a failed `install`. */
@@ -90,6 +99,10 @@ export const dataCopySchema = v.object({
   kind: v.picklist(['left-behind', 'before-restore']),
   machine: v.string(),
   paths: v.optional(names),
+  /** `left-behind`: its machine was silent at the restore, so nothing has stopped the units there. */
+  wasSilent: flag,
+  /** With `wasSilent`: a unit has gone on running on it, so it may have writes that no other copy has. */
+  hasDiverged: flag,
   atMs: v.number(),
 })
 
@@ -129,6 +142,8 @@ export const dataReportSchema = v.object({
   run: v.optional(backupResultSchema),
   /** The invocation of the backup's service that wants to stop the units, or has stopped them. */
   pause: v.optional(v.pipe(v.string(), v.maxLength(64))),
+  /** A unit of the set was running on this machine, which is a former home. */
+  hasDiverged: flag,
   task: v.optional(v.object({ id: v.string(), phase: v.picklist(transferPhases), result: taskResultSchema })),
   verification: v.optional(v.object({ id: v.string(), result: taskResultSchema })),
 })
@@ -150,6 +165,14 @@ export function isPausedOn(transfer: Transfer | undefined, machine: string): boo
   if (transfer.phase === 'switch') return machine !== transfer.to
   return transfer.keepsStopped === true || transfer.phase === 'final' || transfer.phase === 'install'
 }
+
+/** Whether a restore has left this machine while it was silent, and no unit has been seen running there since. */
+export const mayDivergeOn = ({ copies, transfer }: BackupRecord, machine: string): boolean =>
+  (transfer?.phase === 'switch' &&
+    transfer.kind === 'restore' &&
+    transfer.from === machine &&
+    transfer.to !== machine) ||
+  copies.some((copy) => copy.machine === machine && copy.wasSilent && !copy.hasDiverged)
 
 /** The machine whose agent runs the task of the present phase; `undefined` if the phase has none. */
 export function taskMachineOf({ phase, from, to }: Transfer): string | undefined {

@@ -61,6 +61,8 @@ const failureKinds = [
   // The leader ends a transfer for these reasons.
   'canceled',
   'machine-lost',
+  /** The home became silent during a restore on another machine, before it had stopped the units. */
+  'home-silent',
   'units-changed',
   'no-longer-fits',
   /** Also stands for a code of a newer version. */

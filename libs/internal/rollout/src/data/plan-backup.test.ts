@@ -27,6 +27,7 @@ const nothingSeen: BackupObservation = {
   isLost: () => false,
   isAdmitted: () => true,
   objection: () => undefined,
+  hasStopped: () => true,
   hasArrived: () => false,
 }
 

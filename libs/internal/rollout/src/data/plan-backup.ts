@@ -41,6 +41,8 @@ export type BackupObservation = {
   readonly pause?: Pick<BackupRecord, 'pausesInStep' | 'admittedPause'> | undefined
   /** Why the units could not have their home on this machine; `undefined` if they could. */
   readonly objection: (machine: string) => string | undefined
+  /** Whether a machine is up, and reports no unit that writes the set's data as running. */
+  readonly hasStopped: (machine: string) => boolean
   /** Whether this machine is the home of the units, and no other machine has one of them. */
   readonly hasArrived: (machine: string) => boolean
   /** Milliseconds since the Unix epoch. */
@@ -59,7 +61,7 @@ export function planBackupRecord(record: BackupRecord | undefined, seen: BackupO
   if (record === undefined) return set && withRepository({ set, sinceMs: nowMs, copies: [], ...seen.pause }, seen)
   const { transfer } = record
   if (!hasUnits && !outlivesUnits(transfer, seen)) return undefined
-  const next = withRepository(withLastRun(withPause(record, seen), seen), seen)
+  const next = withRepository(withLastRun(withPause(withFormerHomes(record, seen), seen), seen), seen)
   if (isTransferring(transfer)) return advance(next, transfer, seen)
   if (set === undefined) return record.transfer?.keepsStopped ? next : undefined
   return factKey(set) === factKey(record.set) ? next : { ...next, set }
@@ -81,6 +83,23 @@ function withPause(record: BackupRecord, { pause }: BackupObservation): BackupRe
   const { pausesInStep, admittedPause } = { ...pause }
   const isStored = record.pausesInStep === pausesInStep && record.admittedPause === admittedPause
   return isStored ? record : { ...record, pausesInStep, admittedPause }
+}
+
+/** Marks the copies on which a unit has gone on running, and follows an operator who has gone back to a copy. */
+function withFormerHomes(record: BackupRecord, { home, report, nowMs }: BackupObservation): BackupRecord {
+  const { phase, from, to } = record.transfer ?? {}
+  const isLeftOn = (machine: string | undefined) => (copy: DataCopy) =>
+    copy.kind === 'left-behind' && copy.machine === machine
+  if (!isTransferring(record.transfer) && record.copies.some(isLeftOn(home))) {
+    // `move --leave-data` has made that copy the data again, and has left the one of the last transfer behind.
+    const machine = phase === 'done' ? to : from
+    const isNew = machine !== undefined && !record.copies.some(isLeftOn(machine))
+    const left: DataCopy[] = isNew ? [{ kind: 'left-behind', machine, atMs: nowMs }] : []
+    return { ...record, copies: [...record.copies, ...left].filter((copy) => !isLeftOn(home)(copy)) }
+  }
+  const isReported = (copy: DataCopy) => copy.wasSilent && !copy.hasDiverged && report(copy.machine)?.hasDiverged
+  if (!record.copies.some(isReported)) return record
+  return { ...record, copies: record.copies.map((copy) => (isReported(copy) ? { ...copy, hasDiverged: true } : copy)) }
 }
 
 function withLastRun(record: BackupRecord, { machine, report }: BackupObservation): BackupRecord {
@@ -153,8 +172,13 @@ function advance(record: BackupRecord, transfer: Transfer, seen: BackupObservati
     return seen.machine === undefined ? record : enter(phase, { from: seen.machine, to: seen.machine })
   if (phase === 'switch') {
     if (!seen.hasArrived(to)) return record
+    const wasSilent =
+      transfer.homeAnswer !== undefined || (kind === 'restore' && !seen.hasStopped(from ?? '')) || undefined
+    const hasDiverged = transfer.homeAnswer === 'unit' || undefined
     const left: DataCopy[] =
-      from === undefined || from === to ? [] : [{ kind: 'left-behind', machine: from, atMs: nowMs }]
+      from === undefined || from === to
+        ? []
+        : [{ kind: 'left-behind', machine: from, atMs: nowMs, wasSilent, hasDiverged }]
     return { ...enter('done', { keepsStopped: undefined }), copies: [...record.copies, ...left].slice(-copiesMax) }
   }
 
@@ -170,7 +194,7 @@ function advance(record: BackupRecord, transfer: Transfer, seen: BackupObservati
     findObstacle(record, transfer, to, seen)
   if (failure !== undefined) return withFailedTransfer(record, transfer, failure, nowMs)
   if (phase === 'admission') return seen.isAdmitted(transfer) ? enter(kind === 'move' ? 'final' : 'install') : record
-  if (result?.snapshot === undefined) {
+  if (result?.snapshot === undefined || (phase === 'install' && mayStillRunAtHome(transfer, seen))) {
     return nowMs < transferDeadlineMs(record) ? record : withFailedTransfer(record, transfer, pauseLimit, nowMs)
   }
   const { snapshot, skipped, stripped, setAside = [] } = result
@@ -183,6 +207,15 @@ function advance(record: BackupRecord, transfer: Transfer, seen: BackupObservati
   const copies = setAside.length === 0 ? kept : [...kept, replaced].slice(-copiesMax)
   return { ...enter('switch', { stripped }), copies, latest: record.latest ?? transfer.snapshot }
 }
+
+/** Whether the home of a restore elsewhere was up when it began, and has yet to stop the units. */
+const mayStillRunAtHome = ({ kind, from, to, homeAnswer, isForced }: Transfer, seen: BackupObservation): boolean =>
+  kind === 'restore' &&
+  from !== undefined &&
+  from !== to &&
+  homeAnswer === undefined &&
+  !seen.hasStopped(from) &&
+  !(isForced && seen.isLost(from))
 
 const pauseLimit: DataFailure = {
   kind: 'pause-limit',
@@ -204,8 +237,15 @@ function findObstacle(
   const needed = kind === 'move' && phase !== 'install' && from !== undefined ? [to, from] : [to]
   if (needed.some(seen.isLost)) {
     const text = from === to ? 'its home was lost' : `the ${seen.isLost(to) ? 'new' : 'old'} machine was lost`
-    return { kind: 'machine-lost', text, hint: 'see which machines are down: fleetctl status' }
+    return { kind: 'machine-lost', text, hint: 'see which machines are silent: fleetctl status' }
   }
+  // Only a new request tries the address of a silent home.
+  if (mayStillRunAtHome(transfer, seen) && seen.isLost(from ?? ''))
+    return {
+      kind: 'home-silent',
+      text: 'its home has become silent, and may still run it',
+      hint: 'run the command again',
+    }
   if (seen.applicationState === 'destroying') return { kind: 'units-changed', ...destroyingRefusal(set.application) }
   const hint = 'run the command again'
   if (!isInitial && (seen.set === undefined || contentOf(seen.set) !== contentOf(set)))

@@ -15,6 +15,7 @@ import {
 } from '@cluster/rollout'
 import type { Policy } from '@cluster/scheduler'
 import { readFleetSettings } from '@cluster/unit-file/internal'
+import { hasEnded } from '@cluster/unit-manager'
 import { askedPauseOf, isBackupJob } from '../../registry/backup-records.ts'
 import { type ClusterView, unitStatesOnLiveMachines } from '../../registry/cluster-view.ts'
 import { jobQueriesOf } from '../../registry/job-queries.ts'
@@ -85,7 +86,7 @@ export function writeBackupRecords(leader: LeaderContext): Promise<void> {
         if (key.kind === 'backup' || key.kind === 'data-report') return true
         if (key.kind === 'steps' && records.dataReport.size > 0) return true
         if (isBusy) return keyWakesWatcher(key, 'rollout')
-        if (!['application', 'job-object', 'target-state', 'target', 'owner'].includes(key.kind)) return false
+        if (!['application', 'job-object', 'target-state', 'target', 'owner', 'home'].includes(key.kind)) return false
         return records.backup.size > 0 || ('unit' in key && isBackupJob(key.unit))
       }),
   })
@@ -115,7 +116,7 @@ function observeBackup(
     hasUnits: [job, ...names].some((name) => units.has(name)),
     applicationState: stored && records.application.get(stored.application)?.state,
     machine,
-    home: stored && isTransferring(record?.transfer) ? homeOfSet(view, stored) : undefined,
+    home: stored && (isTransferring(record?.transfer) || record?.copies.length) ? homeOfSet(view, stored) : undefined,
     report: (id) => records.dataReport.get(`${job}/${id}`),
     pause: set && observePause(view, job, set),
     isAdmitted({ id, isForced }) {
@@ -133,6 +134,9 @@ function observeBackup(
         return `${unit} no longer fits on the new machine`
       return record?.transfer && findTransferRival(view, record.set, { ...record.transfer, to })
     },
+    hasStopped: (id) =>
+      view.machines.has(id) &&
+      (stored?.writers ?? []).every((name) => hasEnded(view.states.get(name)?.get(id)?.activeState ?? 'inactive')),
     hasArrived: (to) =>
       record !== undefined &&
       newHomes(view, record).length === 0 &&

@@ -7,10 +7,22 @@
 import { isPathWithin } from '@cluster/prelude'
 import type { EngineTask, Unit } from '@cluster/scheduler'
 import type { DataCopy } from '@cluster/scheduler/internal'
-import { belongsToPeer, findInheritedData, indexDataCopies, ownHomeOf } from '@cluster/scheduler/internal'
+import {
+  belongsToPeer,
+  findInheritedData,
+  indexDataCopies,
+  ownHomeOf,
+  replacedMachineId,
+} from '@cluster/scheduler/internal'
 import { describeUnit } from '@cluster/unit-file/internal'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
-import { findUnusedHomes, firstStartOf, listDataCopies, splitCompanions, withCompanions } from '../../registry/data-copies.ts'
+import {
+  findUnusedHomes,
+  firstStartOf,
+  listDataCopies,
+  splitCompanions,
+  withCompanions,
+} from '../../registry/data-copies.ts'
 import type { DataLocations, DataRecordWrite, UnitData } from '../../registry/placement-codecs.ts'
 import { placementFactsOf } from '../../registry/view-constraints.ts'
 
@@ -111,6 +123,10 @@ function planHomeAndData(context: Context, unit: Unit, home: string | undefined,
     former: orAbsent([...(before?.former?.filter((each) => !isInUse(each)) ?? []), ...dropped].slice(-formerMax)),
     successorOf: copy === undefined || copy.unit === name ? before?.successorOf : copy.unit,
     firstStart: status && { machine, status },
+    // The address is stored before the home is marked as replaced.
+    removedHome: [machine, replacedMachineId(machine)].includes(before?.removedHome?.home ?? '')
+      ? before?.removedHome
+      : undefined,
   })
   return [...dataWrites, ...homeWrites]
 }
@@ -211,7 +227,8 @@ export function unitsWithOwnHome(view: ClusterView, name: string): readonly stri
   const copies = facts.dataCopies?.filter(({ unit, isFormer }) => !isFormer && facts.homes.has(unit)) ?? []
   const isMoving = isAmong(copies.filter(({ unit }) => own.includes(unit)))
   const { owner } = view.records
-  const isForeign = (unit: string): boolean => view.units.has(unit) && (owner.get(unit) ?? owner.get(name)) !== owner.get(name)
+  const isForeign = (unit: string): boolean =>
+    view.units.has(unit) && (owner.get(unit) ?? owner.get(name)) !== owner.get(name)
   const stopped = copies.filter(
     (copy) => isMoving(copy) && view.units.get(copy.unit)?.targetState !== 'launched' && !isForeign(copy.unit),
   )

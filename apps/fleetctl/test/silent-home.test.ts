@@ -1,0 +1,142 @@
+/** A home whose fleetd is silent may still run its units. Every way to start their data elsewhere tries its address. */
+import { createFleetOps } from '@cluster/fleet-ops/internal'
+import { expect, it } from 'vitest'
+import { database, openBackupWorld } from './backup-world.ts'
+import { advance, first, second, third } from './world.ts'
+
+const place = 'state:shop'
+
+/** The database runs on m2 with `rows 2`, and has a backup of `rows 1`. `host` is what the address of m2 answers. */
+async function openShop({ text = `${database}Port=5432\n`, isAgent = false } = {}) {
+  const host = { isOn: true, open: [5432], tried: new Set<string>() }
+  const probePort = async ({ address, port }: { address: string; port: number }) => {
+    host.tried.add(`${address}:${port}`)
+    return !host.isOn ? 'none' : host.open.includes(port) ? 'accepted' : 'reset'
+  }
+  const ports = { probePort }
+  const shop = await openBackupWorld([{ ports }, isAgent ? { config: { agentView: 'slice' } } : {}, { ports }])
+  const { world, cluster, succeed } = shop
+  const home = cluster.machine(1)
+  world.files.set('shop/db.service', text)
+  home.backups.disk.set(place, 'rows 1')
+  for (const machineId of [first, third]) await cluster.client.cordon({ machineId, drain: false })
+  await succeed('apply --yes shop/')
+  for (const machineId of [first, third]) await cluster.client.uncordon(machineId)
+  home.backups.disk.set(place, 'rows 2')
+  const served = () =>
+    cluster.machines.flatMap(({ systemd, backups }, index) =>
+      systemd.runtimeOf('db.service')?.activeState === 'active' ? `m${index + 1}: ${backups.disk.get(place)}` : [],
+    )
+  const silence = () => home.kill().then(() => advance(world, 40_000))
+  const troubles = async () => JSON.parse((await shop.run('status --json')).output).troubles
+  return { ...shop, host, home, served, silence, troubles }
+}
+
+it('no way to start the data elsewhere passes while the old instance answers', async () => {
+  const { cluster, run, silence, served } = await openShop()
+  await silence()
+  const status = (await run('status')).output
+  expect(status).toContain('its data is on m2, which is silent, and may still run it')
+  for (const line of ['data restore --yes db', 'data restore --dry-run db m3', 'move --yes --leave-data db m3'])
+    expect(await run(line)).toMatchObject({
+      exit: 1,
+      output: expect.stringMatching(/still runs on m2.* port 5432 .*\n.*on m2: systemctl start fleetd/),
+    })
+  const refusals = [{ kind: 'home-answers', machine: second, port: 5432 }]
+  const ops = createFleetOps(cluster.client, { clock: cluster.clock })
+  await expect(cluster.wait(ops.restore('db'))).rejects.toMatchObject({ refusals })
+  await expect(
+    cluster.wait(cluster.client.requestStep('db.service', { kind: 'move', leavesData: true })),
+  ).rejects.toMatchObject({ answer: { refusals } })
+  expect(served()).toEqual(['m2: rows 2'])
+})
+
+it.each([
+  [
+    'a published port',
+    `${database.replace('/bin/serve', '/usr/bin/podman run -p 8101:80 example.org/db:1')}`,
+    /port 8101/,
+  ],
+  ['an automatic port', `${database}Port=auto\n`, /port \d{5}/],
+  ['no port', database, /may still run on m2.*the machine answers/],
+])('a unit with %s is found on its silent home', async (_title, text, expected) => {
+  const { run, silence, host, home } = await openShop({ text })
+  host.open = [8101, ...Object.values(home.systemd.runtimeOf('db.service')?.ports ?? {})]
+  await silence()
+  expect(await run('data restore --yes db')).toMatchObject({ exit: 1, output: expect.stringMatching(expected) })
+})
+
+it('a machine that was forgotten is still tried at its last address', async () => {
+  const { world, run, succeed, silence } = await openShop()
+  await silence()
+  await succeed('machine forget --yes m2')
+  await advance(world, 5000)
+  for (const line of ['data restore --yes db', 'move --yes --leave-data db'])
+    expect(await run(line)).toMatchObject({ exit: 1, output: expect.stringContaining('port 5432') })
+})
+
+it('without an answer, the previews say that the machine must be off', async () => {
+  const { succeed, silence, host, served, home } = await openShop()
+  await silence()
+  await home.powerOff()
+  host.isOn = false
+  for (const line of ['move --dry-run --leave-data db', 'data restore --yes db m3'])
+    expect(await succeed(line)).toContain('m2 is silent, and its address gives no answer; it must be off')
+  expect(served()).toEqual(['m3: rows 1'])
+  expect(new Set(Array.from(host.tried, (each) => each.split(':')[0])).size).toBe(1)
+})
+
+it.each(['', ' m3'])('"data restore db%s" tries a home that still counted as up when it was typed', async (machine) => {
+  const { run, home, served } = await openShop()
+  await home.kill()
+  const { exit, output } = await run(`data restore --yes db${machine}`)
+  expect([exit, output]).toEqual([1, expect.stringMatching(/has become silent.*still runs on m2/s)])
+  expect(served()).toEqual(['m2: rows 2'])
+})
+
+it('a restore chooses another machine if the home is lost between its preview and its start', async () => {
+  const { world, cluster, succeed, home, host, served } = await openShop()
+  world.api.overrides.startTransfer = async (...args) => {
+    const preview = await cluster.client.startTransfer(...args)
+    world.api.overrides = {}
+    host.isOn = false
+    await home.powerOff()
+    await advance(world, 40_000)
+    return preview
+  }
+  expect(await succeed('data restore --yes db')).toContain('choosing another machine')
+  expect(served()).toEqual([expect.stringMatching(/m[13]: rows 1/)])
+})
+
+it.each([false, true])(
+  'a former home that has run after a restore is a problem until a copy is chosen (slice: %s)',
+  async (isAgent) => {
+    const { world, succeed, run, silence, host, home, served, troubles } = await openShop({ isAgent })
+    await silence()
+    host.isOn = false
+    await succeed('data restore --yes db m3')
+    await home.start()
+    await advance(world, 10_000)
+    expect(served()).toEqual(['m3: rows 1'])
+    expect(await troubles()).toMatchObject([{ code: 'diverged', about: 'db.service', formerHome: second }])
+    expect(await run('status shop/')).toMatchObject({ exit: 1, output: expect.stringContaining('two copies') })
+    await succeed(`${/fleetctl (move .*)/.exec((await run('status')).output)?.[1]} --yes`)
+    await advance(world, 5000)
+    expect([served(), await troubles()]).toEqual([['m2: rows 2'], []])
+    expect(await succeed('data list')).toContain('left behind on m3')
+  },
+)
+
+it.each([
+  ['was off', false, []],
+  ['served during a forced restore', true, [{ code: 'diverged' }]],
+])('after its boot, a former home that %s is reported accordingly', async (_title, isOn, expected) => {
+  const { world, succeed, silence, host, home, troubles } = await openShop()
+  await silence()
+  host.isOn = isOn
+  await succeed('data restore --yes --force db m3')
+  await home.powerOff()
+  await home.start()
+  await advance(world, 10_000)
+  expect(await troubles()).toMatchObject(expected)
+})
