@@ -10,6 +10,9 @@ const hostName = (machine: string): string => machine.replace('m', 'node')
 const otherThan = (machine: string): string => workers.find((each) => each !== machine) ?? ''
 const homeOf = async (unit: string): Promise<string> => (await machinesRunning(cluster.lab, unit))[0] ?? ''
 
+const untilStatusSays = (text: string): Promise<string> =>
+  untilSucceeds(cluster, 'm1', `(fleetctl status || true) | grep -A6 '${text}'`)
+
 /** Types the command of an output that has these words. */
 const typeFrom = (output: string, words: string): Promise<string> =>
   sh(`${new RegExp(`fleetctl ${words}[^;\\n]*`).exec(output)?.[0] ?? 'false'} --yes`)
@@ -69,6 +72,18 @@ beforeAll(async () => {
 }, 900_000)
 afterAll(() => cluster?.[Symbol.asyncDispose]())
 
+it('a second copy that names the data of production is refused, with no advice about production', async () => {
+  await sh('fleetctl apply --yes notes/')
+  for (const flags of ['', '--force']) {
+    const { code, output } = await attempt(
+      cluster,
+      `fleetctl apply --yes --timeout 20 notes/ --name notes-pr7 ${flags}`,
+    )
+    expect([code, output]).toEqual([1, expect.stringContaining('/srv/notes/pg')])
+    expect(output).not.toMatch(/fleetctl \w+ notes-db|--leave-data/)
+  }
+}, 600_000)
+
 it('a database that serves on a silent machine is restored elsewhere only by force, and no row is lost unasked', async () => {
   await sh('fleetctl apply --yes store/')
   const home = await homeOf('db.service')
@@ -81,7 +96,7 @@ it('a database that serves on a silent machine is restored elsewhere only by for
   await sh(`systemd-run --quiet --unit insert sh /home/insert ${home.slice(1)}`)
 
   await sh('systemctl stop fleetd.socket fleetd', home)
-  const status = await untilSucceeds(cluster, 'm1', 'fleetctl status | grep -A3 "db.service waits"')
+  const status = await untilStatusSays('db.service waits')
   expect.soft(status).not.toContain('is down')
   for (const command of [`data restore --yes db ${hostName(other)}`, 'move --yes --leave-data --dry-run db'])
     expect.soft(await attempt(cluster, `fleetctl ${command}`)).toMatchObject({
@@ -96,7 +111,7 @@ it('a database that serves on a silent machine is restored elsewhere only by for
   const last = (await sh('systemctl stop insert || true; tail -n 1 acknowledged')).trim()
   const lastRow = `select count(*) from rows where id = ${last}`
   expect(await ask(other, lastRow)).toBe('0\n')
-  const problem = await untilSucceeds(cluster, 'm1', 'fleetctl status | grep -A6 "db.service has two copies"')
+  const problem = await untilStatusSays('db.service has two copies')
   await typeFrom(problem, 'move')
   expect(await ask(home, lastRow)).toBe('1\n')
   await untilSucceeds(cluster, 'm1', 'fleetctl status')
@@ -129,22 +144,10 @@ it('a project is backed up and restored without the project that shares its netw
   })
 }, 600_000)
 
-it('a second copy that names the data of production is refused, with no advice about production', async () => {
-  await sh('fleetctl apply --yes notes/')
-  for (const flags of ['', '--force']) {
-    const { code, output } = await attempt(
-      cluster,
-      `fleetctl apply --yes --timeout 20 notes/ --name notes-pr7 ${flags}`,
-    )
-    expect([code, output]).toEqual([1, expect.stringContaining('/srv/notes/pg')])
-    expect(output).not.toMatch(/fleetctl \w+ notes-db|--leave-data/)
-  }
-}, 600_000)
-
 it('after the loss of their machine, two projects on one network are restored one by one', async () => {
   const home = await homeOf('one-app.service')
   await cluster.lab.kill(home)
-  await untilSucceeds(cluster, 'm1', 'fleetctl status | grep "two-app.service waits"')
+  await untilStatusSays('two-app.service waits')
   expect(await sh('fleetctl data restore --yes two-app 2>&1')).toContain('must be off')
   await sh('systemctl is-active two-app.service', otherThan(home))
   await sh('! podman volume exists one_data', otherThan(home))

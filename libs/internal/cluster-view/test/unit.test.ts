@@ -184,7 +184,7 @@ it('tells of a timer, and of units whose machine is lost', async () => {
     (await test.read('unitRemedies', { name }, 0)).remedies?.map(({ title }) => title),
   ]
   expect(await tell('db.service')).toEqual([
-    ['db.service waits: its data is on m1, which is down'],
+    ['db.service waits: its data is on m1, which is silent, and may still run it'],
     ['Bring back machine m1', 'Move db without its data'],
   ])
   expect(await tell('fast.service')).toEqual([
