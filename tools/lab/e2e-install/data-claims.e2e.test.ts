@@ -114,7 +114,7 @@ it('a database that serves on a silent machine is restored elsewhere only by for
   const problem = await untilStatusSays('db.service has two copies')
   await typeFrom(problem, 'move')
   expect(await ask(home, lastRow)).toBe('1\n')
-  await untilSucceeds(cluster, 'm1', 'fleetctl status')
+  expect((await attempt(cluster, 'fleetctl status')).output).not.toContain('two copies')
 }, 600_000)
 
 it('a project is backed up and restored without the project that shares its network', async () => {

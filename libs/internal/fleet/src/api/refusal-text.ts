@@ -66,7 +66,7 @@ function describe(refusal: RefusalFact, nameOf: MachineNamer): RefusalText {
       if (owner !== undefined)
         return {
           text,
-          hint: `that is the data of the application ${owner}: give ${unit} another name or path for its own`,
+          hint: `that is the data of the application ${owner}: give ${unit} another name or path for its own, unless both are meant to write it, with MachineOf=${holder}`,
         }
       return {
         text,
