@@ -335,7 +335,8 @@ it.each(['fleetctl', 'a program'])('%s restores on another machine if the home h
   const shop = await openShop()
   const { cluster, succeed } = shop
   await cluster.powerOff(1)
-  if (caller === 'fleetctl') expect(await succeed('data restore --yes db')).toContain('m2 has become silent; choosing another')
+  if (caller === 'fleetctl')
+    expect(await succeed('data restore --yes db')).toContain('m2 has become silent; choosing another')
   else await cluster.wait(createFleetOps(cluster.client, { clock: cluster.clock }).restore('db'))
   expect(served(shop)).toEqual([expect.stringMatching(/m[13]: rows 1/)])
 })

@@ -3,6 +3,7 @@ import { accessBugs } from './bugs/access.ts'
 import { addressBugs } from './bugs/addresses.ts'
 import { dataBugs } from './bugs/data.ts'
 import { dataCommandBugs } from './bugs/data-commands.ts'
+import { dataOwnerBugs } from './bugs/data-owners.ts'
 import { guideBugs } from './bugs/guides.ts'
 import { hostBugs } from './bugs/hosts.ts'
 import { idleBugs } from './bugs/idle.ts'
@@ -37,6 +38,7 @@ export const plantedBugs = Object.entries({
   guides: guideBugs,
   placement: placementBugs,
   'data-commands': dataCommandBugs,
+  'data-owners': dataOwnerBugs,
   secrets: secretBugs,
   access: accessBugs,
   'stolen-machine': stolenMachineBugs,

@@ -18,7 +18,13 @@ import {
 import type { Policy } from '@cluster/scheduler'
 import { dataName } from '@cluster/unit-file/internal'
 import { nextCalendarTime } from '@cluster/unit-manager'
-import { backupSetOf, findForeignWriter, findTransferRival, homeOfSet, secretOf } from '../leader/backups/backup-queries.ts'
+import {
+  backupSetOf,
+  findForeignWriter,
+  findTransferRival,
+  homeOfSet,
+  secretOf,
+} from '../leader/backups/backup-queries.ts'
 import { backupRecordOf, isBackupJob, type NamedBackupRecord } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { splitCompanions } from '../registry/data-copies.ts'
