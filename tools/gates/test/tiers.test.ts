@@ -34,7 +34,7 @@ const systemNeed = new RegExp(
   [
     /from '(@cluster\/testing\/support\/etcd3?|@cluster\/lab\/overlay|playwright-core)'/,
     /\b(etcdCommand|compareWithEtcd|compareEtcdctlOutput|startControlPlane|startOtherProgram|openLoopbackRegistry)\b/,
-    /\b(chromiumPath|hasChromium|hasEtcd)\b|pathOf\('etcd-e2e'\)|\(\[?'(etcd|actionlint)'\]?, /,
+    /\b(chromiumPath|hasChromium|hasEtcd|realRestic)\b|pathOf\('etcd-e2e'\)|\(\[?'(etcd|actionlint)'\]?, /,
   ]
     .map(({ source }) => source)
     .join('|'),

@@ -5,10 +5,10 @@ import { onTestFinished, vi } from 'vitest'
 const real = await vi.importActual<typeof import('node:fs')>('node:fs')
 
 /** Makes one rename of the swap fail, after `taken` others. The swap's renames are those through a descriptor. */
-export function cutPowerInSwap(taken: number): void {
+export function cutPowerInSwap(taken: number, message = 'the power has failed'): void {
   let count = 0
   vi.mocked(renameSync).mockImplementation((from, to) => {
-    if (String(from).startsWith('/proc/') && count++ === taken) throw new Error('the power has failed')
+    if (String(from).startsWith('/proc/') && count++ === taken) throw new Error(message)
     real.renameSync(from, to)
   })
   onTestFinished(() => void vi.mocked(renameSync).mockReset())

@@ -10,7 +10,7 @@ import { createWorld, type Machine } from './world.ts'
 
 vi.setConfig({ testTimeout: 180_000 })
 
-const { repository } = machinePorts
+const realRestic = machinePorts.repository
 const sh = (directory: string, script: string): string =>
   execFileSync('sh', ['-ec', script], { cwd: directory, encoding: 'utf8' })
 
@@ -24,12 +24,12 @@ describe('restic', () =>
   testRepositoryContract((machine) => {
     const callWith = (password?: string) =>
       machine.context({ clock, environmentFile: environmentOn(machine, password) })
-    return { repository, call: callWith(), withWrongPassword: () => callWith('wrong') }
+    return { repository: realRestic, call: callWith(), withWrongPassword: () => callWith('wrong') }
   }))
 
 it('a restore keeps owners, pipes and whiteouts, and takes out devices, setuid bits and capabilities', async () => {
   const home = createWorld().machine('node1', { '/var/lib/db/': '' })
-  const [real, db] = [{ repository, clock, environmentFile: environmentOn(home) }, home.path('/var/lib/db')]
+  const [real, db] = [{ repository: realRestic, clock, environmentFile: environmentOn(home) }, home.path('/var/lib/db')]
   sh(
     db,
     `mkdir "$(printf '\\377')"; touch rows capable "$(printf '\\377')/sh"; chown 999:70 rows; chmod 4755 */sh
@@ -68,7 +68,7 @@ it('during a pass, restic can follow no link in a place or in a mount inside it'
     `PASSWORD_COMMAND=${home.path('/bin/password')}`,
   ]
   home.write({ '/probe.env': lines.map((line) => `RESTIC_${line}\n`).join('') })
-  const result = await home.backup({}, { repository, clock, environmentFile: home.path('/probe.env') })
+  const result = await home.backup({}, { repository: realRestic, clock, environmentFile: home.path('/probe.env') })
   expect([result.failure, result.snapshot?.bytes, sh(home.root, 'cat read')]).toEqual([undefined, 4, 'rows'])
 })
 

@@ -1,0 +1,132 @@
+/**
+ * The rows of "Bad days" in docs/backups.md that the program decides alone. apps/fleetctl/test/bad-days.test.ts has those
+ * that need a cluster, and tools/gates/test/bad-days.test.ts binds each row to its tests.
+ */
+import { rmSync } from 'node:fs'
+import { assert, expect, it, vi } from 'vitest'
+import { resticRepository } from '../src/adapters/restic.ts'
+import { cutPowerInSwap } from './power-cut.ts'
+import { createWorld } from './world.ts'
+
+vi.mock('node:fs', { spy: true })
+// restic is installed in no directory of this path.
+vi.mock('../src/adapters/command.ts', async (original) => ({ ...(await original<object>()), systemPath: '/nowhere' }))
+
+const [hourMs, dayMs] = [3_600_000, 86_400_000]
+const stopAndStart = ['stop db.service', 'start db.service']
+
+/** A home with one good backup, which the next good one would expire. */
+async function withBackup() {
+  const world = createWorld({ keep: {} })
+  const home = world.machine('node1', { '/var/lib/db/rows': 'one' })
+  const { snapshot: good } = await home.backup()
+  assert(good)
+  await world.time.advance(2 * dayMs)
+  home.units.events.length = 0
+  const completeIds = () => world.repository.snapshots.flatMap(({ id, tags }) => (tags.includes('complete') ? id : []))
+  /** Calls `act` when a pass begins while the unit is stopped. */
+  function inPause(act: () => unknown): void {
+    world.repository.before = (operation) =>
+      operation === 'save' && home.units.get('db.service').activeState === 'inactive' && act()
+  }
+  return { ...world, home, good, completeIds, inPause }
+}
+
+it.each([
+  ['restic-missing', 'apt-get install restic'],
+  ['wrong-password', 'fleetctl secret set shop/restic.env'],
+  ['repository-full', 'make room'],
+  ['locked', 'unlock --remove-all'],
+  ['unreachable', 'check the address'],
+] as const)('a backup fails with %s and its remedy, stops nothing, and expires nothing', async (kind, remedy) => {
+  const { home, repository, good, completeIds } = await withBackup()
+  if (kind !== 'restic-missing') repository.fault = kind
+  const { failure } = await home.backup({}, kind === 'restic-missing' ? { repository: resticRepository } : {})
+  expect(failure).toMatchObject({ kind, hint: expect.stringContaining(remedy) })
+  expect([completeIds(), home.units.events]).toEqual([[good.id], []])
+  repository.fault = undefined
+  const { snapshot } = await home.backup()
+  expect(completeIds()).toEqual([snapshot?.id])
+})
+
+type Setup = Awaited<ReturnType<typeof withBackup>>
+
+it.each([
+  ['place-missing', ({ home }: Setup) => rmSync(home.path('/var/lib/db'), { recursive: true })],
+  ['place-empty', ({ home }: Setup) => rmSync(home.path('/var/lib/db/rows'))],
+  ['unreadable-files', ({ repository }: Setup) => repository.unreadable.push('/run/fleet-data/state/db/rows')],
+])('after %s, the newest snapshot is still the good one', async (kind, damage) => {
+  const setup = await withBackup()
+  const { home, good, completeIds } = setup
+  damage(setup)
+  expect((await home.backup()).failure?.kind).toBe(kind)
+  expect([completeIds(), home.units.get('db.service').activeState]).toEqual([[good.id], 'active'])
+})
+
+it('a backup waits for a unit that is not ready, and fails after an hour without having stopped it', async () => {
+  const { home, time } = await withBackup()
+  const startMs = time.nowMs()
+  expect((await home.backup({ starting: ['db.service'] })).failure?.kind).toBe('not-ready')
+  expect([Math.round((time.nowMs() - startMs) / 60_000), home.units.events]).toEqual([60, []])
+  void time.sleep(60_000).then(() => home.order())
+  expect(await home.backup({ starting: ['db.service'] })).toHaveProperty('snapshot')
+})
+
+it('the units start at BackupPauseSec= while a pass still hangs, and the backup has failed', async () => {
+  const { home, time, set, good, completeIds, inPause } = await withBackup()
+  const states: string[] = []
+  inPause(async () => {
+    for (const ms of [set.pauseMs - 1, 1]) {
+      await time.advance(ms)
+      states.push(home.units.get('db.service').activeState)
+    }
+  })
+  expect((await home.backup()).failure?.kind).toBe('pause-limit')
+  expect([states, completeIds()]).toEqual([['inactive', 'active'], [good.id]])
+})
+
+it('the units start at once if a backup is stopped in its pause', async () => {
+  const { home, time, good, completeIds, inPause } = await withBackup()
+  const [stop, startMs] = [new AbortController(), time.nowMs()]
+  inPause(() => stop.abort(new Error('the backup was stopped')))
+  expect((await home.backup({}, { signal: stop.signal })).failure?.text).toBe('the backup was stopped')
+  expect([home.units.events, completeIds(), time.nowMs() - startMs < 1000]).toEqual([stopAndStart, [good.id], true])
+})
+
+it('a restore of two places continues after a power cut at any rename, and loses no file', async () => {
+  const places = ['db', 'wal'].map((name) => ({ place: { kind: 'state', name } as const, excludes: [] }))
+  for (const taken of [0, 1, 2, 3]) {
+    const home = createWorld({ places, mode: 'live' }).machine('node1', {
+      '/var/lib/db/a': 'old',
+      '/var/lib/wal/a': 'old',
+    })
+    const { snapshot } = await home.backup()
+    assert(snapshot)
+    home.write({ '/var/lib/db/a': 'new', '/var/lib/wal/a': 'new' })
+    cutPowerInSwap(taken)
+    expect((await home.restore()).failure?.text).toBe('the power has failed')
+    rmSync(home.path('/run'), { recursive: true })
+    expect((await home.task({ action: 'install', snapshot })).setAside).toHaveLength(2)
+    const read = (suffix: string) => ['db', 'wal'].map((name) => home.read(`/var/lib/${name}${suffix}`)['a'])
+    expect([...read(''), ...read('.before-restore')]).toEqual(['old', 'old', 'new', 'new'])
+  }
+})
+
+it('a home that is cut off goes on making backups, which a restore takes only by their ID once the new home has one', async () => {
+  const { machine, time } = createWorld({ mode: 'live', keep: {} })
+  const [former, present] = [
+    machine('node1', { '/var/lib/db/rows': 'stale' }),
+    machine('node2', { '/var/lib/db/rows': 'new' }),
+  ]
+  const cutOff = { confirmedAtMs: time.nowMs() }
+  await time.advance(hourMs)
+  await present.backup({ confirmedAtMs: time.nowMs() })
+  await time.advance(2 * dayMs)
+  const { snapshot: stale } = await former.backup(cutOff)
+  assert(stale)
+  const third = machine('node3')
+  await third.restore('newest')
+  expect(third.read('/var/lib/db')).toEqual({ rows: 'new' })
+  await third.restore('by-id', stale.id.slice(0, 8))
+  expect(third.read('/var/lib/db')).toEqual({ rows: 'stale' })
+})
