@@ -72,10 +72,12 @@ export function finishUpdate(
   { application, contents }: ApplicationContext,
   groups: readonly GroupProgress[],
 ): Application {
-  const state = application.state === 'rolling-back' ? 'rolled-back' : 'done'
-  const { revisions, scale, good, preferredMachines } = withLastRecord(application, { outcome: state })
-  if (state === 'rolled-back') return { state, revisions, good, scale, preferredMachines, unitsToStart: [] }
+  const { scale, good, preferredMachines } = application
+  if (application.state === 'rolling-back') {
+    const { revisions } = withLastRecord(application, { outcome: 'rolled-back' })
+    return { state: 'rolled-back', revisions, good, scale, preferredMachines, unitsToStart: [] }
+  }
   const kept = Object.entries(scale).filter(([group]) => contents.last.groups.has(group))
-  const verdict = beginProbation(round, { ...application, revisions }, contents, groups)
-  return { state, ...verdict, scale: Object.fromEntries(kept), preferredMachines, unitsToStart: [] }
+  const verdict = beginProbation(round, withLastRecord(application, { outcome: 'done' }), contents, groups)
+  return { state: 'done', ...verdict, scale: Object.fromEntries(kept), preferredMachines, unitsToStart: [] }
 }

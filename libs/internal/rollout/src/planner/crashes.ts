@@ -40,10 +40,10 @@ export function addCrashes(application: Application, seen: readonly Crash[], lim
 }
 
 /**
- * An instance that has crashed in this update, and has yet to show that it will not do so again: it must stay up for
+ * The instances that have crashed in this update, and have yet to show that they will not do so again: each must stay up for
  * twice as long as before, within one to five minutes. `untilMs` is monotonic.
  */
-export function findSuspect({ nowMs }: Round, { crashes = [] }: Application, judged: readonly Instance[]) {
+export function findSuspects({ nowMs }: Round, { crashes = [] }: Application, judged: readonly Instance[]) {
   return judged
     .filter(({ key, timer }) => timer !== idleTimer && crashes.some(({ instance }) => instance === key))
     .map((instance) => {
@@ -51,5 +51,5 @@ export function findSuspect({ nowMs }: Round, { crashes = [] }: Application, jud
       const quietMs = Math.min(provenMs, Math.max(quietMsMin, 2 * previousRunMs))
       return { instance, untilMs: Math.max(invokedAtMs, restartedAtMs) + quietMs }
     })
-    .find(({ untilMs }) => nowMs < untilMs)
+    .filter(({ untilMs }) => nowMs < untilMs)
 }

@@ -13,8 +13,11 @@ import { expandedSettingsOf, isJob, needsStep, requirementsOf, settingsOf } from
 const textsOf = (spec: GroupSpec | undefined): GroupSpec['instances'] => spec?.instances ?? new Map()
 
 /** The units that a group is to have. */
-export const instanceNamesOf = ({ goal, good, failed }: GroupSpecs): readonly string[] =>
+const instanceNamesOf = ({ goal, good, failed }: GroupSpecs): readonly string[] =>
   (goal === undefined ? [good, failed] : [goal]).flatMap((spec) => [...textsOf(spec).keys()])
+
+/** The names in a group: those of its instances, and that of its template. */
+export const namesOf = (specs: GroupSpecs): ReadonlySet<string> => new Set([specs.name, ...instanceNamesOf(specs)])
 
 /** An instance with the text that the update gives it. */
 type Wanted = {
@@ -68,6 +71,7 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
     failed,
     instances,
     surplus,
+    names: namesOf(specs),
     instanceNames,
     outdated,
     goalTexts,
@@ -195,8 +199,8 @@ const isGoalStored = ({ cluster }: Round, { unitsToStart }: ApplicationContext, 
   })
 
 /** Whether the new text of a global unit does not run on this machine. The instance goes when the unit's object changes. */
-export function isLeaving({ cluster }: Round, { unit, machine, hash }: Instance, text: UnitText): boolean {
-  if (!unit.requirements.global || machine === undefined || hash === text.hash) return false
+export function isLeaving({ cluster }: Round, { unit, place, machine, hash }: Instance, text: UnitText): boolean {
+  if (place !== 'global' || hash === text.hash) return false
   const { status, metadata, apiMetadata } = cluster.machine(machine)
   const hasLabels = hasRequiredLabels(expandedSettingsOf(unit.name, text), { apiMetadata })
   return status !== 'missing' && !(hasLabels && hasMetadata(requirementsOf(unit.name, text).metadata, metadata))

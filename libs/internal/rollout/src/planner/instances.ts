@@ -9,6 +9,7 @@ import {
   isRegistered,
   type Observation,
   type ObservedMachine,
+  type Placement,
   type Problem,
   type Run,
   type StoredUnit,
@@ -30,12 +31,7 @@ import { stepKinds } from './step-kinds.ts'
 import { isTemplate, mayStartSlowly, settingsOf } from './unit-text.ts'
 
 /** A scheduled unit, or a global unit on one machine. */
-export type Instance = {
-  readonly key: string
-  readonly unit: StoredUnit
-  readonly machine: string | undefined
-  /** The hash of the text that the registry gives it. */
-  readonly hash: string
+export type Instance = Placement & {
   readonly settings: FleetSettings
   readonly run: Run | undefined
   readonly step: Step | undefined
@@ -57,9 +53,6 @@ export type Instance = {
   readonly changesAtMs: number
 }
 
-/** Where a unit runs, and with which text. */
-type Placement = Pick<Instance, 'key' | 'unit' | 'machine' | 'hash'>
-
 type ObserveOptions = {
   /** Identifies the application's update, from whose beginning exits are counted. */
   readonly update?: string | undefined
@@ -73,9 +66,9 @@ type ObserveOptions = {
 export const exitsMax = 3
 const fetchTimeoutMs = 3_600_000
 
-/** Identifies an instance within the cluster. */
-const instanceKey = ({ name, requirements }: StoredUnit, machine: string | undefined): string =>
-  requirements.global ? `${name}/${machine}` : name
+/** The key of the instance that takes a step. */
+const keyOfStep = (cluster: Observation, { unit, machine }: Step): string =>
+  cluster.unit(unit)?.requirements.global ? `${unit}/${machine}` : unit
 
 /**
  * The order in which instances take their steps. Broken instances come first, and need no budget. Instances without a
@@ -107,11 +100,7 @@ export const hasYetToPass = (instance: Instance): boolean => !isStopped(instance
 /** The instances of a group with their next timers, by name and machine. Nothing is stored: see `keepTimers`. */
 export function observeInstances(round: Round, group: string, options: ObserveOptions = {}): readonly Instance[] {
   const { cluster } = round
-  const steps = new Map<string, Step>()
-  for (const step of stepsOf(cluster, group)) {
-    const unit = cluster.unit(step.unit)
-    if (unit !== undefined) steps.set(instanceKey(unit, step.machine), step)
-  }
+  const steps = new Map(stepsOf(cluster, group).map((step) => [keyOfStep(cluster, step), step]))
   // Shorter names first, so that web@2 comes before web@10.
   const names = [...cluster.unitsOf(group)].sort().sort((one, other) => one.length - other.length)
   return storedUnits(cluster, names)
@@ -121,11 +110,15 @@ export function observeInstances(round: Round, group: string, options: ObserveOp
 }
 
 function placementsOf(cluster: Observation, unit: StoredUnit): readonly Placement[] {
-  if (!unit.requirements.global) return [{ key: unit.name, unit, machine: unit.machine, hash: unit.hash }]
-  return cluster.machinesOf(unit).map((machine) => {
-    const hash = cluster.machineTexts(unit.name).get(machine) ?? unit.hash
-    return { key: instanceKey(unit, machine), unit, machine, hash }
-  })
+  const { name, hash, machine } = unit
+  if (unit.requirements.global) {
+    const texts = cluster.machineTexts(name)
+    return cluster
+      .machinesOf(unit)
+      .map((id) => ({ key: `${name}/${id}`, unit, place: 'global', machine: id, hash: texts.get(id) ?? hash }))
+  }
+  if (machine === undefined) return [{ key: name, unit, place: 'none', machine, hash }]
+  return [{ key: name, unit, place: 'scheduled', machine, hash }]
 }
 
 /** Keeps the instances' timers for the next round. */
@@ -177,10 +170,7 @@ function observeInstance(
   const hasQuit = isCurrent && isServerThatQuit(unit, run, settings)
   const faults = { failing, problem, unprepared: pending?.problem, hasQuit }
   return {
-    key,
-    unit,
-    machine,
-    hash,
+    ...placement,
     settings,
     run,
     step,
@@ -203,15 +193,16 @@ function observeInstance(
 /** `pending`: the agent's preparation of the instance's text. */
 function readReport(
   cluster: Observation,
-  { unit, machine, hash }: Placement,
+  { unit, place, machine, hash }: Placement,
   text: UnitText,
 ): Report & Pick<Run, 'pending'> {
-  const place = machine ?? cluster.home(unit.name)
-  const { status, isRebooting = false }: Partial<ObservedMachine> = place === undefined ? {} : cluster.machine(place)
+  const host = machine ?? cluster.home(unit.name)
+  const { status, isRebooting = false }: Partial<ObservedMachine> = host === undefined ? {} : cluster.machine(host)
   const run = machine !== undefined && isRegistered(status) ? cluster.run(unit.name, machine) : undefined
   const pending = run?.pending?.hash === hash ? run.pending : undefined
   return {
     unit,
+    place,
     machineStatus: status,
     isRebooting,
     run,
@@ -265,7 +256,7 @@ function failingOf(
   // A run that becomes ready too late shows that its machine was alive at the deadline.
   const hasOutlivedDeadline = readySinceMs <= nowMs && invokedAtMs <= deadlineMs
   if (nowMs < deadlineMs + graceMs && !hasOutlivedDeadline) return undefined
-  const kind = placement.machine === undefined ? 'unplaced' : 'ready-timeout'
+  const kind = placement.place === 'none' ? 'unplaced' : 'ready-timeout'
   return { ...failureOf(placement, { kind, timeoutMs: settings.readyTimeoutMs }, problem), sinceMs: deadlineMs }
 }
 

@@ -21,6 +21,14 @@ export type Problem = {
   readonly invocation?: string | undefined
 }
 
+/** Where an instance is: it is a global unit on one machine, a unit that the engine has scheduled, or one that it has not. */
+type Place =
+  | { readonly place: 'global' | 'scheduled'; readonly machine: string }
+  | { readonly place: 'none'; readonly machine: undefined }
+
+/** An instance as the registry has it. `key` identifies it in the cluster. `hash` is that of the text that it is given. */
+export type Placement = Place & { readonly key: string; readonly unit: StoredUnit; readonly hash: string }
+
 /** What an agent reports about one unit. */
 export type Run = {
   /** The hash of the text that the machine has loaded. */

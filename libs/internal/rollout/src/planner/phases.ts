@@ -5,7 +5,7 @@
 import { mayBeSkipped } from '@cluster/unit-file/internal'
 import type { InstanceFailure } from '../facts/failure.ts'
 import type { Blocker } from '../facts/wait.ts'
-import type { ObservedMachine, Run, StoredUnit } from './observation.ts'
+import type { ObservedMachine, Placement, Run, StoredUnit } from './observation.ts'
 
 /** Where an instance is on its way to serving with the text that the registry gives it. See `phaseRules`. */
 export type Phase =
@@ -31,6 +31,7 @@ export type Phase =
 /** What the registry and the agent say about an instance. */
 export type Report = {
   readonly unit: StoredUnit
+  readonly place: Placement['place']
   /** The status of the instance's machine, or else of its home. Absent if the instance has neither. */
   readonly machineStatus: ObservedMachine['status'] | undefined
   readonly isRebooting: boolean
@@ -53,7 +54,6 @@ export type Timing = {
 type PhaseRule = { readonly phase: Phase; readonly when: (report: Report, timing: Timing) => boolean | undefined }
 
 const isLaunched = ({ targetState }: StoredUnit): boolean => targetState === 'launched'
-const hasMachine = ({ requirements, machine }: StoredUnit): boolean => requirements.global || machine !== undefined
 const isJobRunning = ({ unit, run }: Report) => unit.settings?.isOneshot && run?.isExecuting
 
 /** The first rule that applies gives the phase. An instance to which no rule applies is `starting`. */
@@ -79,7 +79,7 @@ const phaseRules: readonly PhaseRule[] = [
   // The agent keeps a timer or another trigger stopped for a handshake. The change that has asked must not wait for it.
   { phase: 'suspended', when: ({ run }) => run?.isSuspended },
   // The machine has yet to report the unit.
-  { phase: 'unknown', when: ({ run, unit }) => run === undefined && hasMachine(unit) },
+  { phase: 'unknown', when: ({ run, place }) => run === undefined && place !== 'none' },
   // The engine has found no machine within `ReadyTimeoutSec=`.
   { phase: 'unplaceable', when: (_, { failure }) => failure === 'unplaced' },
   // The engine has yet to find a machine.

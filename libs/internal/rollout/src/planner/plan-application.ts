@@ -2,7 +2,6 @@
  * Plans an application in stages. There is no cursor: each call compares the revisions with the cluster, and the first
  * stage that has something to write ends the call. A later stage therefore finds the writes of all earlier ones stored.
  */
-import { groupBy } from '@cluster/prelude'
 import type { Application, UpdateFailure } from '../application.ts'
 import { homeUnitOf } from '../renames.ts'
 import type { Revision } from '../revision.ts'
@@ -10,7 +9,7 @@ import { groupOf } from '../steps.ts'
 import { type ApplicationContext, type GroupSpecs, groupSpecs, readContext } from './application-context.ts'
 import { beginUpdate, failUpdate, finishUpdate } from './application-record.ts'
 import { addCrashes } from './crashes.ts'
-import { type GroupProgress, instanceNamesOf, observeGroup } from './group-progress.ts'
+import { type GroupProgress, namesOf, observeGroup } from './group-progress.ts'
 import { assertApplicationGuarantees } from './guarantees.ts'
 import { deferForJobs, type Handshake } from './handshake.ts'
 import { storedUnits } from './observation.ts'
@@ -167,11 +166,11 @@ function step(
   )
   const held = heldCompanions(updates)
   const isDue = (write: Write): boolean => write.kind !== 'destroy' || !held.has(write.unit)
-  const due = groupBy(isRemovalDue ? planRemoval(round, context.name, leaving) : unloads, ({ unit }) => groupOf(unit))
-  const removals = leaving.map((group) => ({
-    group,
-    ...deferForJobs(round, due.get(group) ?? [], context.application.isForced),
-  }))
+  const due = isRemovalDue ? planRemoval(round, context.name, leaving) : unloads
+  const removals = leaving.map((group) => {
+    const writes = due.filter(({ unit }) => groupOf(unit) === group)
+    return { group, ...deferForJobs(round, writes, context.application.isForced) }
+  })
   const decision = merge(round, [
     ...updates.map(({ writes, wakeAtMs }) => ({ writes: writes.filter(isDue), wakeAtMs })),
     ...removals.map(({ group, ...handshake }) => planGroup(round, group, handshake)),
@@ -199,8 +198,6 @@ function finish(
   const mayPause = application.state === 'rolling' && crashWait === undefined
   return awaitsPromotion && mayPause ? changeRecord(context, { ...application, state: 'paused' }) : []
 }
-
-const namesOf = (group: GroupSpecs): ReadonlySet<string> => new Set([group.name, ...instanceNamesOf(group)])
 
 /** The first application that claims a name keeps it for as long as it exists. The other leaves the whole group alone. */
 function foreignUnit({ cluster }: Round, application: string, group: GroupSpecs): readonly UpdateFailure[] {

@@ -80,7 +80,7 @@ function repairedAtMsOf(instance: Instance, { instances, targetState }: GroupSpe
 export function planProbation(round: Round, application: Application, all: readonly GroupProgress[]): Judgement {
   const { probation, crashes, ...rest } = application
   const newest = application.revisions.at(-1)
-  if (probation === undefined || application.state !== 'done') return { wakeAtMs: Number.POSITIVE_INFINITY }
+  if (probation === undefined) return { wakeAtMs: Number.POSITIVE_INFINITY }
   const groups = all.filter(({ name }) => probation.groups.includes(name))
   const instances = groups.flatMap(runningGoal)
   const provenAtMs = instances.reduce((latest, instance) => Math.max(latest, provenAtMsOf(instance)), 0)

@@ -31,8 +31,8 @@ export const fitsNowhere = ({ cluster }: Round, unit: StoredUnit): boolean =>
 /** A move for each oneshot or instance with a budget that should leave its machine and fits elsewhere. Others do not wait for a step. */
 export function leaveCandidates({ cluster }: Round, instances: readonly Instance[]): readonly Candidate[] {
   return instances.flatMap((instance) => {
-    const { unit, machine, settings, step } = instance
-    if (unit.requirements.global || machine === undefined) return []
+    const { unit, place, machine, settings, step } = instance
+    if (place !== 'scheduled') return []
     if (settings.maxUnavailable === undefined && !leavesByStep(unit)) return []
     const { status, isDrainForced, drainCause = 'drain' } = cluster.machine(machine)
     if (!isRegistered(status) || step?.kind === 'move') return []
@@ -104,8 +104,8 @@ const isBusy = ({ cluster }: Round, unit: string, machine: string): boolean =>
     (name) => isUpdating(applicationOf(cluster, name)?.state) || cluster.jobRunSinceMs(name, machine) !== undefined,
   )
 
-function isOpen(round: Round, request: StepRequest, { unit, machine, step }: Instance): boolean {
-  if (machine === undefined || unit.requirements.global) return false
+function isOpen(round: Round, request: StepRequest, { unit, place, machine, step }: Instance): boolean {
+  if (place !== 'scheduled') return false
   const { machine: from = machine, to } = request
   const hasMoved = machine !== from || machine === to
   if (hasMoved) return false

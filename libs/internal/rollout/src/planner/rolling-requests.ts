@@ -72,14 +72,15 @@ function findNextStep(
   { instances, surplus }: Members,
   going: ReadonlyMap<Instance, Step>,
 ): Omit<RollingPlan, 'writes'> {
-  const covered = new Map(active.flatMap(({ request, instances }) => instances.map((each) => [each, request] as const)))
+  const covered = new Map(
+    active.flatMap(({ request, instances }) => instances.map((instance) => [instance, { instance, request }])),
+  )
   const busy = [...going.keys()].filter((each) => covered.has(each))
   // An instance that is in a step may get a newer text at once.
   const inTurn = busy.length > 0 ? busy : [...instances.toSorted(compareByTurn), ...surplus]
-  const open = inTurn.flatMap((instance) => {
-    const request = covered.get(instance)
-    return request === undefined || hasBegun(request, instance) ? [] : { instance, request }
-  })
+  const open = inTurn
+    .flatMap((each) => covered.get(each) ?? [])
+    .filter(({ instance, request }) => !hasBegun(request, instance))
   // A forced request does not queue behind one that waits for the budget.
   const next = open.find(({ request }) => request.isForced) ?? open[0]
   if (next === undefined) return { candidates: [] }
@@ -105,14 +106,14 @@ function observeRequests(round: Round, group: string, all: readonly Instance[]):
 }
 
 function covers(round: Round, request: StepRequest, instance: Instance): boolean {
-  const { unit, machine, availability } = instance
+  const { unit, place, machine, availability } = instance
   if (unit.targetState !== 'launched') return false
   if (request.kind === 'update') {
     const text = requestedText(round, unit.name)
     return text !== undefined && !isLeaving(round, instance, text)
   }
-  if (unit.requirements.global) return machine === (request.machine ?? machine)
-  return machine !== undefined && availability !== 'lost'
+  if (place === 'global') return machine === (request.machine ?? machine)
+  return place === 'scheduled' && availability !== 'lost'
 }
 
 const isStepOf = ({ kind, hash, order }: StepRequest, step: Step | undefined): boolean =>
@@ -178,7 +179,7 @@ function failureInRequest(round: Round, instance: Instance): UpdateFailure | und
   if (!isCurrent || step === undefined) return undefined
   if (run?.status === 'skipped' && !unit.requirements.global)
     return failureOf(instance, { kind: 'failed' }, run.problem)
-  const text = step.hash === undefined ? undefined : round.cluster.text(step.hash)
+  const text = requestedText(round, unit.name)
   const isMeantToServe = text !== undefined && isServer(text)
   return isMeantToServe && run?.status === 'succeeded' ? failureOf(instance, { kind: 'quit' }) : undefined
 }

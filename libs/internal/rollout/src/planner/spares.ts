@@ -64,14 +64,12 @@ export const createUnit = (
 export function planSpares(round: Round, input: SparesInput, need: SpareNeed): SparesPlan {
   const { instances, surplus, text } = input
   const count = text !== undefined && need.areStepsUnderWay ? settingsOf(text).maxSurge : 0
-  if (count === 0 && surplus.length === 0) return { spares: [], writes: [] }
-  const isAnyMachineMissing = round.cluster.isAnyMachineMissing()
   const spares = surplus.filter((instance) => mayBeSpare(round, instance, text)).slice(0, count)
 
   // An instance that fits nowhere gets the machine of one above the count.
-  const isInstanceStranded = instances.some((instance) => isStranded(round, instance))
-  const yielding = surplus.findLast(({ machine, phase }) => machine !== undefined && phase !== 'lost')
-  if (isInstanceStranded && yielding !== undefined)
+  const isInstanceStranded = () => instances.some((instance) => isStranded(round, instance))
+  const yielding = surplus.findLast(({ place, phase }) => place !== 'none' && phase !== 'lost')
+  if (yielding !== undefined && isInstanceStranded())
     return { spares: [], writes: [destroy(yielding)], spareWait: { kind: 'spare-yields', unit: yielding.unit.name } }
 
   const { removed, superseded, removalWait } = planSurplus(round, input, need, spares)
@@ -86,13 +84,13 @@ export function planSpares(round: Round, input: SparesInput, need: SpareNeed): S
   })
 
   const lacksSpare = need.doStepsWait && spares.length < count
-  if (text === undefined || !lacksSpare || isInstanceStranded) return planWith()
+  if (text === undefined || !lacksSpare || isInstanceStranded()) return planWith()
   // One change at a time: the next round sees which names and machines are free.
-  const isChanging = removed.length > 0 || spares.some(({ machine }) => machine === undefined)
+  const isChanging = removed.length > 0 || spares.some(({ place }) => place === 'none')
   if (isChanging) return planWith({ kind: 'spare-starting' })
   const name = freeInstanceName(round, input)
   if (!round.cluster.canPlace(name, text, missingCompanions(round, input, name)))
-    return planWith(isAnyMachineMissing ? { kind: 'machines-missing' } : undefined)
+    return planWith(round.cluster.isAnyMachineMissing() ? { kind: 'machines-missing' } : undefined)
   const creation = [
     ...createCompanions(round, input, name),
     ...createUnit(round, input.application, name, text, 'launched'),

@@ -1,15 +1,12 @@
 /** What each kind of step does. The action of a step follows from the stored step, so any leader can finish it. */
 import type { Step } from '../steps.ts'
-import type { Run, StoredUnit, UnitText } from './observation.ts'
+import type { Placement, Run, UnitText } from './observation.ts'
 import type { Round, Write } from './round.ts'
-
-/** The part of an instance that a step acts on. `hash`: the text that the registry gives the instance. */
-type Placed = { readonly unit: StoredUnit; readonly machine: string | undefined; readonly hash: string }
 
 /** An instance in its step. `goal`: the text that the instance is being updated to, if any. */
 export type StepInProgress = {
   readonly round: Round
-  readonly instance: Placed & { readonly run: Run | undefined }
+  readonly instance: Placement & { readonly run: Run | undefined }
   readonly step: Step
   readonly goal: UnitText | undefined
 }
@@ -26,9 +23,9 @@ type StepKind = {
   /** Whether a pending step is no longer wanted, or no longer possible. */
   readonly isAbandoned: (inProgress: StepInProgress) => boolean
   /** Whether the step has reached the agent, so that the run is no longer the one from before the step. */
-  readonly isResult: (step: Step, instance: Placed, run: Run) => boolean
+  readonly isResult: (step: Step, instance: Placement, run: Run) => boolean
   /** Whether the step `next` may replace this one before it is over. */
-  readonly givesWayTo: (next: Step, step: Step, instance: Placed) => boolean
+  readonly givesWayTo: (next: Step, step: Step, instance: Placement) => boolean
 }
 
 const update: StepKind = {
@@ -45,9 +42,8 @@ const update: StepKind = {
 const restart: StepKind = {
   identifiedBy: 'order',
   takesCompanions: false,
-  action({ round, instance: { unit, machine, run }, step: { order, machine: orderedOn } }) {
-    const isInPlace = machine !== undefined && machine === orderedOn
-    if (!isInPlace || run === undefined || order === undefined) return []
+  action({ round, instance: { unit, machine, run }, step: { order = '', machine: orderedOn = '' } }) {
+    if (machine !== orderedOn || run === undefined) return []
     const isGiven = [run.order, round.cluster.order(unit.name, machine)].some((given) => hasTakenOrder(given, order))
     return isGiven ? [] : [{ kind: 'restart', unit: unit.name, machine, order }]
   },
@@ -101,10 +97,8 @@ export const hasTakenOrder = (newest: string | undefined, order: string | undefi
   order !== undefined && (newest ?? '') >= order
 
 /** The write that gives one instance a text. */
-export function giveText({ cluster }: Round, { unit, machine }: Placed, after: UnitText): Write {
-  const machineTexts = cluster.machineTexts(unit.name)
-  if (!unit.requirements.global || machine === undefined)
-    return { kind: 'text', unit: unit.name, before: unit.hash, after }
-  const before = machineTexts.get(machine)
+export function giveText({ cluster }: Round, { unit, place, machine }: Placement, after: UnitText): Write {
+  if (place !== 'global') return { kind: 'text', unit: unit.name, before: unit.hash, after }
+  const before = cluster.machineTexts(unit.name).get(machine)
   return { kind: 'machine-text', unit: unit.name, machine, before, after: after.hash === unit.hash ? undefined : after }
 }

@@ -85,11 +85,15 @@ function changeOf(before: UnitText, after: UnitText): UnitTextChange {
 /** Whether the unit runs to completion: a job such as a migration, or a oneshot that creates a volume, network or image. */
 export const isJob = (text: UnitText): boolean => runsToCompletion(describeUnit(text))
 
+/** Whether a rollback loads this text without running it. A build runs, or its tag would stay on the failed image. */
+export const isSkippedByRollback = (name: string, text: Pick<UnitText, 'options'>): boolean =>
+  describeUnit(text).role === 'job' && !requirementsOf(name, text).global
+
 /** Whether the unit is a service whose process is meant to keep running. */
 export const isServer = (text: UnitText): boolean => describeUnit(text).role === 'server'
 
 /** The placement requirements of a unit with this text. */
-export function requirementsOf(name: string, { options }: UnitText): FleetRequirements {
+export function requirementsOf(name: string, { options }: Pick<UnitText, 'options'>): FleetRequirements {
   const byName = getOrCreate(requirements, options, () => new Map())
   return getOrCreate(byName, name, () => readRequirements(name, options))
 }

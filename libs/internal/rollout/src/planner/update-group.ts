@@ -1,11 +1,10 @@
 /** Brings one group of an application to its goal: creates units, changes texts that need no step, and asks for the steps. */
 
 import type { TargetState } from '@cluster/scheduler'
-import { describeUnit } from '@cluster/unit-file/internal'
 import type { StepWait } from '../facts/wait.ts'
 import { groupOf, type Step } from '../steps.ts'
 import type { Candidate } from './admission.ts'
-import type { ApplicationContext } from './application-context.ts'
+import { type ApplicationContext, unitsWithText } from './application-context.ts'
 import type { GroupProgress } from './group-progress.ts'
 import { deferForJobs, type Handshake, movesWithText } from './handshake.ts'
 import { compareByAvailability, type Instance, isDown, isStopped } from './instances.ts'
@@ -17,7 +16,15 @@ import { restartStep } from './requested-steps.ts'
 import type { Decision, Round, Write } from './round.ts'
 import { createUnit, planSpares, type SurplusPlan } from './spares.ts'
 import { giveText } from './step-kinds.ts'
-import { drainMsOfUpdate, guardsData, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
+import {
+  drainMsOfUpdate,
+  guardsData,
+  isSkippedByRollback,
+  isTemplate,
+  needsStep,
+  requirementsOf,
+  settingsOf,
+} from './unit-text.ts'
 
 /** A group with its place in the order of the update. */
 export type GroupTurn = GroupProgress & {
@@ -143,14 +150,13 @@ function mayHaveNewerData({ goal, good, failed: newest = goal, instances }: Grou
 }
 
 function creations(round: Round, context: ApplicationContext, group: GroupTurn): readonly Write[] {
-  const { name, goal, instanceNames } = group
+  const { goal, names } = group
   const spec = specOfNewUnits(group)
-  const missing = [...new Set([name, ...instanceNames])].filter((unit) => round.cluster.unit(unit) === undefined)
+  const missing = [...names].filter((unit) => round.cluster.unit(unit) === undefined)
   return missing.flatMap((unit) => {
     const create = (text: UnitText | undefined, targetState: TargetState) =>
       text === undefined ? [] : createUnit(round, context.name, unit, text, targetState)
-    const isTemplate = !instanceNames.has(unit)
-    if (isTemplate) return create(spec?.text, 'inactive')
+    if (isTemplate(unit)) return create(spec?.text, 'inactive')
     if (spec?.instances.has(unit)) return create(spec.instances.get(unit), spec.targetState)
     // An earlier group may need this unit beside it, so it is loaded before its turn.
     const isAwaitedAnchor = goal?.isAnchor && context.unitsToStart.has(unit)
@@ -158,32 +164,28 @@ function creations(round: Round, context: ApplicationContext, group: GroupTurn):
   })
 }
 
-/** The changes of text that interrupt no instance, and the last write of a global unit's update. */
+/** The changes of text that need no step. */
 function directWrites(round: Round, context: ApplicationContext, group: GroupTurn): readonly Write[] {
-  const { cluster } = round
-  const { name, open: goal, instanceNames, goalUnits, outdated, isThrough } = group
+  const { name, open: goal, outdated, isThrough } = group
   if (goal === undefined) return []
-  const writes: Write[] = []
-  const template = instanceNames.has(name) ? undefined : cluster.unit(name)
-  if (template !== undefined && template.hash !== goal.text.hash && isThrough) {
-    writes.push({ kind: 'text', unit: name, before: template.hash, after: goal.text })
-  }
-  for (const { unit, text: after } of goalUnits.filter(({ unit, text }) => unit.hash !== text.hash)) {
+  const texts = new Map([[name, goal.text], ...goal.instances])
+  const stale = unitsWithText(round.cluster, texts).filter(({ unit, text }) => unit.hash !== text.hash)
+  const unitWrites = stale.flatMap(({ unit, text }): readonly Write[] => {
+    const write = { kind: 'text', unit: unit.name, before: unit.hash, after: text } as const
     const { global } = unit.requirements
-    const interrupts = needsStep(unit, after)
-    // A build runs again, or its tag would stay on the image of the failed revision.
-    const skipsRun = context.isRollback && interrupts && !global && describeUnit(after).role === 'job'
-    const isReplacedWhole = unit.targetState !== 'launched' || global !== requirementsOf(unit.name, after).global
-    const haveAllMachinesText = global && isThrough
-    if (!interrupts || skipsRun || isReplacedWhole || haveAllMachinesText) {
-      writes.push({ kind: 'text', unit: unit.name, before: unit.hash, after, skipsRun })
-    }
-  }
-  for (const { instance, text } of outdated) {
-    const hasMachineText = instance.hash !== instance.unit.hash
-    if (hasMachineText && !needsStep(textOf(instance, group), text)) writes.push(giveText(round, instance, text))
-  }
-  return writes
+    // A template and a global unit get their text last, when all their instances have it.
+    const last = isThrough ? [write] : []
+    if (isTemplate(unit.name)) return last
+    if (!needsStep(unit, text)) return [write]
+    if (context.isRollback && isSkippedByRollback(unit.name, text)) return [{ ...write, skipsRun: true }]
+    const isReplacedWhole = unit.targetState !== 'launched' || global !== requirementsOf(unit.name, text).global
+    if (isReplacedWhole) return [write]
+    return global ? last : []
+  })
+  const machineWrites = outdated
+    .filter(({ instance, text }) => instance.hash !== instance.unit.hash && !needsStep(textOf(instance, group), text))
+    .map(({ instance, text }) => giveText(round, instance, text))
+  return [...unitWrites, ...machineWrites]
 }
 
 /** The text that the registry gives an instance, if it is that of its unit or of a revision that matters. */
@@ -240,14 +242,11 @@ export const needsStart = ({ unit, run, failing, availability }: Instance): bool
 
 /** Repairs and deletes keys that no longer mean anything: an invalid target state, `text-MACHINE`, the owner of no unit. */
 function leftovers({ cluster }: Round, context: ApplicationContext, group: GroupProgress): readonly Write[] {
-  const { name, goal, good, instances, instanceNames } = group
+  const { name, goal, good, instances, names } = group
   const running = new Set(instances.filter((each) => !isStopped(each)).map(({ key }) => key))
   return ownedNames(cluster, context.name, name).flatMap((unitName): readonly Write[] => {
     const unit = cluster.unit(unitName)
-    if (unit === undefined)
-      return unitName === name || instanceNames.has(unitName)
-        ? []
-        : [{ kind: 'destroy', unit: unitName, before: undefined }]
+    if (unit === undefined) return names.has(unitName) ? [] : [{ kind: 'destroy', unit: unitName, before: undefined }]
     const spec = goal ?? good
     if (unit.targetState === undefined && spec?.instances.has(unitName)) return [setTargetState(unit, spec.targetState)]
     return staleMachineTexts(unit, cluster.machineTexts(unitName), running, goal?.instances.get(unitName))

@@ -1,11 +1,11 @@
 /** Decides whose turn it is in an update: which groups may begin, and whether what the revision has dropped may go. */
 import type { ApplicationContext } from './application-context.ts'
-import { findSuspect } from './crashes.ts'
+import { findSuspects } from './crashes.ts'
 import type { GroupProgress } from './group-progress.ts'
 import { findHandovers } from './handover.ts'
 import { asBlocker } from './instances.ts'
 import { setTargetState } from './removal.ts'
-import type { Round } from './round.ts'
+import { earliestAfter, type Round } from './round.ts'
 import type { GroupTurn } from './update-group.ts'
 
 export type UpdateOrder = ReturnType<typeof orderUpdate>
@@ -41,7 +41,10 @@ export function orderUpdate(
     .flatMap((group) => [...handovers.predecessors.get(group.name)])
 
   const servers = groups.flatMap((group) => group.servers)
-  const suspect = findSuspect(round, application, servers)
+  const suspects = findSuspects(round, application, servers)
+  const [crashWait] = suspects.map(
+    ({ instance }) => ({ kind: 'instance', blocker: { ...asBlocker(round, instance), state: 'crashed' } }) as const,
+  )
   return {
     groups: groups.map(turnOf),
     leaving,
@@ -49,11 +52,13 @@ export function orderUpdate(
     unloads: predecessors
       .filter(({ targetState }) => targetState !== 'inactive')
       .map((unit) => setTargetState(unit, 'inactive')),
-    isRemovalDue: unfinished.size === 0 && application.state !== 'halted' && suspect === undefined,
+    isRemovalDue: unfinished.size === 0 && application.state !== 'halted' && crashWait === undefined,
     /** Set while an instance that has crashed with its new text has yet to stay up. */
-    crashWait:
-      suspect && ({ kind: 'instance', blocker: { ...asBlocker(round, suspect.instance), state: 'crashed' } } as const),
-    /** The monotonic time at which `crashWait` ends. */
-    wakeAtMs: suspect?.untilMs ?? Number.POSITIVE_INFINITY,
+    crashWait,
+    /** The monotonic time at which `crashWait` changes. */
+    wakeAtMs: earliestAfter(
+      round.nowMs,
+      suspects.map(({ untilMs }) => untilMs),
+    ),
   }
 }
