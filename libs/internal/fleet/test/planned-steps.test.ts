@@ -85,6 +85,17 @@ describe('a new text for units with a budget', () => {
     expect(await world.client.listSteps()).toEqual({ groups: [], requests: [] })
   })
 
+  it('halts at once if another instance has failed with that text', async () => {
+    await using world = await createWithInstances()
+    const text = textOf('never-ready', 'ReadyTimeoutSec=4')
+    await put(world, ['web@1.service'], text)
+    await world.clock.advance(8000)
+    await put(world, ['web@2.service'], text)
+    expect(await leastReady(world, 2)).toBe(2)
+    const halted = { failure: { unit: 'web@1.service' } }
+    expect((await world.client.listSteps()).requests).toMatchObject([halted, halted])
+  })
+
   it('waits for the budget until it is forced, called off, or its unit is stopped or destroyed', async () => {
     await using world = await createWithInstances()
     const { client, clock } = world

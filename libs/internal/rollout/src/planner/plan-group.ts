@@ -96,7 +96,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
 
   // 2. Collect the steps that are wanted. If several concern one instance, the first of this list counts.
   const rolling = planRollingRequests(round, group, demands, going)
-  const requests = planMoveRequests(round, group, all, [...going.values()])
+  const requests = planMoveRequests(round, group, all)
   const asked = onePerInstance(going, [
     // The other steps wait for the end of a running backup, so its pause comes first.
     ...pauseCandidates(round, all),

@@ -62,11 +62,8 @@ export const pauseCandidates = ({ cluster }: Round, instances: readonly Instance
     return { instance, step }
   })
 
-/**
- * The moves that a group's requests ask for, and the deletion of each request that is fulfilled or impossible.
- * @param going the group's steps that go on
- */
-export function planMoveRequests(round: Round, group: string, instances: readonly Instance[], going: readonly Step[]) {
+/** The moves that a group's requests ask for, and the deletion of each request that is fulfilled or impossible. */
+export function planMoveRequests(round: Round, group: string, instances: readonly Instance[]) {
   const candidates: Candidate[] = []
   const writes: Write[] = []
   for (const unit of round.cluster.unitsOf(group)) {
@@ -75,7 +72,7 @@ export function planMoveRequests(round: Round, group: string, instances: readonl
     const { kind, to, isForced, cause = kind } = before
     const instance = instances.find((each) => each.unit.name === unit)
     // Whether a move fits is known only when the moves before it have made room.
-    if (instance !== undefined && isQueued(round, before, group, going)) continue
+    if (isQueued(round, before)) continue
     if (instance === undefined || !isOpen(round, before, instance))
       writes.push({ kind: 'request', unit, before, after: undefined })
     else if (round.cluster.canMove(unit, { to }))
@@ -89,9 +86,9 @@ export function planMoveRequests(round: Round, group: string, instances: readonl
 }
 
 /** Whether the previous move of a rebalance is still to come, or under way. */
-function isQueued({ cluster }: Round, { after }: StepRequest, group: string, going: readonly Step[]): boolean {
+function isQueued({ cluster }: Round, { after }: StepRequest): boolean {
   if (after === undefined) return false
-  const steps = groupOf(after) === group ? going : stepsOf(cluster, groupOf(after))
+  const steps = stepsOf(cluster, groupOf(after))
   return (
     cluster.request(after)?.cause === rebalanceCause ||
     steps.some(({ unit, cause }) => unit === after && cause.kind === rebalanceCause)

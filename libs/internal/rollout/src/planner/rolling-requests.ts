@@ -56,14 +56,23 @@ export function planRollingRequests(
   const requests = observeRequests(round, group, all)
   if (requests.length === 0) return { candidates: [], writes: [] }
   const active = requests.filter(({ request }) => request.failure === undefined)
-  const failure = findFailure(round, active, all) ?? inheritedFailure(requests, active, all)
+  const failure = findFailure(round, active, all) ?? inheritedFailure(requests, active)
   if (failure !== undefined) return { candidates: [], writes: halt(active, failure) }
+
+  // The ID of its order tells every leader which instances have been restarted for a request, so that ID is stored first.
+  const orders = active.filter(awaitsOrder).map(({ unit, request }): Write => {
+    return { kind: 'request', unit, before: request, after: { ...request, order: round.cluster.nextOrder(unit) } }
+  })
+  if (orders.length > 0) return { candidates: [], writes: orders }
 
   // A step on a lost machine may never end, so no request waits for it.
   const awaited = new Map([...going].filter(([{ phase }]) => phase !== 'lost'))
-  const writes = requests.flatMap((each) => advanceRequest(round, each, all, awaited))
+  const writes = requests.flatMap((each) => endRequest(round, each, all, awaited))
   return { writes, ...findNextStep(round, active, { instances, surplus }, awaited) }
 }
+
+const awaitsOrder = ({ request, instances }: Rolling): boolean =>
+  request.kind === 'restart' && request.order === undefined && instances.length > 0
 
 /** The one step that comes next, or the instance that must pass before it. */
 function findNextStep(
@@ -87,10 +96,8 @@ function findNextStep(
 
   const { instance, request } = next
   const { kind, hash, order, isForced } = request
-  const awaitsOrder = kind === 'restart' && order === undefined
-  if (awaitsOrder) return { candidates: [] }
   const mayGoAhead = isForced || isDown(instance)
-  const suspect = mayGoAhead ? undefined : [...instances, ...surplus].find((each) => isSuspect(round, request, each))
+  const suspect = mayGoAhead ? undefined : [...instances, ...surplus].find((each) => isSuspect(request, each))
   if (suspect !== undefined) return { candidates: [], waitsFor: waitForInstance(round, suspect) }
   const step: Step = { kind, unit: instance.unit.name, machine: instance.machine, hash, order, cause: causes[kind] }
   return { candidates: [{ instance, step, isForced }] }
@@ -124,11 +131,9 @@ const hasBegun = (request: StepRequest, { step, hash, run }: Instance): boolean 
   isStepOf(request, step) || hash === request.hash || hasTakenOrder(run?.order, request.order)
 
 /** Whether an instance must pass before the next goes down. Otherwise each retry of a bad version would cost one more. */
-function isSuspect({ cluster }: Round, request: StepRequest, instance: Instance): boolean {
-  if (hasPassed(instance)) return false
-  const own = cluster.request(instance.unit.name)
-  if (own?.hash === request.hash && isAbout(own?.failure, instance)) return true
-  return instance.hash === request.hash && (instance.availability === 'ready' || instance.availability === 'unready')
+function isSuspect(request: StepRequest, instance: Instance): boolean {
+  const isTryingText = instance.availability === 'ready' || instance.availability === 'unready'
+  return instance.hash === request.hash && isTryingText && !hasPassed(instance)
 }
 
 const isAbout = (failure: UpdateFailure | undefined, { unit, machine }: Instance): boolean =>
@@ -140,22 +145,11 @@ const halt = (active: readonly Rolling[], failure: UpdateFailure): readonly Writ
     .toSorted((one, other) => Number(one.unit === failure.unit) - Number(other.unit === failure.unit))
     .map(({ unit, request }) => ({ kind: 'request', unit, before: request, after: { ...request, failure } }))
 
-/**
- * A request may arrive after its text has failed. It usually waits for the failed instance. It halts instead if it is
- * forced, and so would not wait, or if systemd has skipped that instance, which then never passes.
- */
-function inheritedFailure(
-  requests: readonly Rolling[],
-  active: readonly Rolling[],
-  all: readonly Instance[],
-): UpdateFailure | undefined {
-  for (const { unit, request } of requests) {
-    const { hash, failure } = request
-    if (hash === undefined || failure?.unit !== unit) continue
-    const isSkipped = all.some((each) => isAbout(failure, each) && each.run?.status === 'skipped')
-    if (active.some((each) => each.request.hash === hash && (each.request.isForced || isSkipped))) return failure
-  }
-  return undefined
+/** A text that has failed is given to no other instance, until the failed one has recovered or has got another request. */
+function inheritedFailure(requests: readonly Rolling[], active: readonly Rolling[]): UpdateFailure | undefined {
+  const wanted = new Set(active.filter(({ request }) => request.kind === 'update').map(({ request }) => request.hash))
+  return requests.find(({ unit, request }) => request.failure?.unit === unit && wanted.has(request.hash))?.request
+    .failure
 }
 
 function findFailure(round: Round, active: readonly Rolling[], all: readonly Instance[]): UpdateFailure | undefined {
@@ -184,24 +178,21 @@ function failureInRequest(round: Round, instance: Instance): UpdateFailure | und
   return isMeantToServe && run?.status === 'succeeded' ? failureOf(instance, { kind: 'quit' }) : undefined
 }
 
-/** The writes that give a new restart its order, or that end a request. */
-function advanceRequest(
+/** The writes that end a request, if it is fulfilled, or if the instance that has halted it has recovered. */
+function endRequest(
   round: Round,
   { unit, request, instances }: Rolling,
   all: readonly Instance[],
   going: ReadonlyMap<Instance, Step>,
 ): readonly Write[] {
-  const change = (after: StepRequest | undefined): Write => ({ kind: 'request', unit, before: request, after })
+  const deletion: Write = { kind: 'request', unit, before: request, after: undefined }
   if (request.failure !== undefined) {
     const failed = all.find((each) => isAbout(request.failure, each))
     const isResolved = failed?.unit.targetState !== 'launched' || (hasPassed(failed) && failed.run?.status === 'ready')
-    return isResolved ? [change(undefined)] : []
+    return isResolved ? [deletion] : []
   }
-  // The ID of the order tells every leader which instances have been restarted for this request.
-  if (request.kind === 'restart' && request.order === undefined && instances.length > 0)
-    return [change({ ...request, order: round.cluster.nextOrder(unit) })]
   const isThrough = (each: Instance): boolean => hasBegun(request, each) && !isStepOf(request, going.get(each))
-  return instances.every(isThrough) ? [...finishUpdate(round, unit), change(undefined)] : []
+  return instances.every(isThrough) ? [...finishUpdate(round, unit), deletion] : []
 }
 
 /** Gives the requested text to a unit that was stopped meanwhile, or to a global unit whose machines all have it. */
