@@ -20,6 +20,7 @@ const crash = (cluster: Cluster) => cluster.crashing.add('api.service')
 const failCheck = (cluster: Cluster) => cluster.sick.add('api.service')
 const passCheck = (cluster: Cluster) => cluster.sick.clear()
 const stop = (cluster: Cluster) => cluster.setTargetState('api.service', 'loaded')
+const scaleToZero = (cluster: Cluster) => cluster.change({ scale: { 'web@.service': 0 } })
 
 /** The life of the newest revision, the state of its update, and the revision to which the next update would return. */
 function summaryOf(application: Application): string {
@@ -66,6 +67,19 @@ const rules: readonly (readonly [rule: number, title: string, events: readonly E
   [8, 'a good revision stays good', [v1, 301, crash, 9, crash, 9, crash, 9], 'good, done, back to 1'],
   [8, 'the next revision takes over', [v1, 5, commit(v2)], 'updating, rolling, back to 1'],
   [9, 'a unit is stopped before it has passed', [v1, commit(v2), 2, stop, 900], 'watched, done, back to 1'],
+  [9, 'a watched group is scaled to 0', [web('v1'), web('v2'), scaleToZero, 900], 'watched, done, back to 2'],
+  [
+    10,
+    'a failed group is scaled to 0',
+    [web('v1'), web('crashes-after-100'), 200, scaleToZero, 900],
+    'failed, done, back to 1',
+  ],
+  [
+    10,
+    'the group that has halted an update is scaled to 0',
+    [web('v1'), web('dies', 'AutoRollback=no'), scaleToZero, 900],
+    'failed, halted, back to 1',
+  ],
   [10, 'a halted update whose instance passes', [failCheck, v1, passCheck, 10], 'watched, done, back to 1'],
   [
     10,

@@ -4,6 +4,7 @@
  * the cause may lie outside the revision.
  */
 import { type Application, withLastRecord } from '../application.ts'
+import { groupOf } from '../steps.ts'
 import { type ApplicationContext, type Contents, droppedGroups } from './application-context.ts'
 import { addCrashes, crashesOf, provenMs } from './crashes.ts'
 import type { GroupProgress } from './group-progress.ts'
@@ -53,10 +54,13 @@ export function planResumption(
   groups: readonly GroupProgress[],
 ): Judgement {
   const specs = [...contents.last.groups.values()]
+  const { unit: failedUnit = '' } = { ...application.revisions.at(-1)?.failure }
   const timesMs = specs.flatMap((spec) => {
     const group = groups.find(({ name }) => name === spec.name)
     const isComplete = [...spec.instances.keys()].every((unit) => cluster.unit(unit) !== undefined)
-    if (group?.surplus.length !== 0 || !isComplete) return Number.POSITIVE_INFINITY
+    // A group that has failed does not recover by being scaled to 0.
+    const isUntested = spec.name === groupOf(failedUnit) && spec.instances.size === 0
+    if (group?.surplus.length !== 0 || !isComplete || isUntested) return Number.POSITIVE_INFINITY
     return group.instances.filter(({ unit }) => spec.instances.has(unit.name)).map((each) => repairedAtMsOf(each, spec))
   })
   const repairedAtMs = timesMs.reduce((latest, atMs) => Math.max(latest, atMs), 0)
@@ -118,11 +122,13 @@ const hasNewProcess = ({ goal, good }: GroupProgress): boolean =>
   goal?.targetState === 'launched' &&
   [...goal.instances].some(([unit, text]) => needsStep(good?.instances.get(unit) ?? good?.text, text))
 
-/** Whether an operator has stopped instances of the group, and no other one has passed with its text. */
-const isUntried = ({ cluster }: Round, group: GroupProgress): boolean =>
-  !runningGoal(group).some(hasPassed) &&
-  ([...group.instanceNames].some((unit) => cluster.unit(unit)?.targetState !== 'launched') ||
-    group.instances.some(({ run }) => run?.status === 'stopped'))
+/** Whether an operator has stopped instances of the group or scaled it to 0, and no other one has passed with its text. */
+function isUntried({ cluster }: Round, group: GroupProgress): boolean {
+  const { instanceNames, instances } = group
+  const isUnitStopped = [...instanceNames].some((unit) => cluster.unit(unit)?.targetState !== 'launched')
+  const isRunStopped = instances.some(({ run }) => run?.status === 'stopped')
+  return (isUnitStopped || isRunStopped || instanceNames.size === 0) && !runningGoal(group).some(hasPassed)
+}
 
 /** An automatic rollback would start the removed unit again, on data that a successor may have changed. */
 const removesData = (contents: Contents): boolean =>
