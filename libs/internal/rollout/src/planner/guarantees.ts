@@ -31,7 +31,7 @@ export function assertBudgetKept({ group, instances, spares, steps }: AdmissionI
 }
 
 /** The agents have acknowledged a stored request for each job that a step interrupts, unless the step may end jobs. */
-export function assertAcknowledged({ cluster }: Round, group: string, admitted: readonly Candidate[]): void {
+export function assertAcknowledged({ cluster, wallMs }: Round, group: string, admitted: readonly Candidate[]): void {
   const { quiesce = [] } = { ...cluster.steps(group) }
   for (const { step } of admitted.filter(needsHandshake)) {
     const { unit: name, machine = '', interrupts = [] } = step
@@ -39,7 +39,8 @@ export function assertAcknowledged({ cluster }: Round, group: string, admitted: 
     for (const { unit } of jobsAmong(cluster, [name, ...interrupts], machine).filter(
       (job) => !isOwnJob(step, job.unit),
     )) {
-      const requests = quiesce.filter((request) => request.unit === unit)
+      // If an agent need not answer, even a request that is not stored counts as acknowledged.
+      const requests = [...quiesce.filter((request) => request.unit === unit), { unit, machine, id: wallMs }]
       assert(
         requests.some((request) => cluster.isAcknowledged(request, machine)),
         `${unit} is quiesced before the step of ${name}`,

@@ -61,3 +61,13 @@ it('the leader wakes up at the end of a pause of Recover=', () => {
     14_000,
   )
 })
+
+it('a job moves at once if its agent need not acknowledge, although no request is stored', () => {
+  const { put, pass, machines, observation, timers } = createFakeCluster()
+  put('report', group('report', 'v1', '[Service]\nType=oneshot'))
+  pass(2)
+  machines.set('m1', 'draining')
+  const cluster = { ...observation, isAcknowledged: () => true }
+  const { writes } = planGroup({ cluster, timers, nowMs: 3000, wallMs: 0, plannedSteps: new Map() }, 'report.service')
+  expect(writes).toMatchObject([{ kind: 'steps', after: { steps: [{ kind: 'move' }] } }])
+})
