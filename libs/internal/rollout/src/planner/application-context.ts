@@ -120,16 +120,19 @@ export function groupSpecs(round: Round, context: ApplicationContext): readonly 
   const { goal } = applicationStates[context.application.state]
   if (goal === 'last')
     return [...last.groups].map(([name, spec]) => ({ name, goal: spec, good: good?.groups.get(name) }))
-  const kept = [...last.groups.values()].flatMap((failed): readonly GroupSpecs[] => {
-    const [name, inGood] = [failed.name, good?.groups.get(failed.name)]
-    if (goal === 'none' || !mayRollBack(context, name)) return [{ name, goal: undefined, good: inGood, failed }]
-    return inGood === undefined ? [] : [{ name, goal: inGood, good: inGood }]
+  const unchanged = (name: string): GroupSpecs => {
+    return { name, goal: undefined, good: good?.groups.get(name), failed: last.groups.get(name) }
+  }
+  const dropped = droppedGroups(context.contents)
+  if (goal === 'none') return [...last.groups.values(), ...dropped].map(({ name }) => unchanged(name))
+
+  const rolledBack = (spec: GroupSpec): GroupSpecs => ({ name: spec.name, goal: spec, good: spec })
+  const ofLast = [...last.groups.keys()].flatMap((name) => {
+    if (!mayRollBack(context, name)) return unchanged(name)
+    const spec = good?.groups.get(name)
+    return spec === undefined ? [] : rolledBack(spec)
   })
-  const dropped = droppedGroups(context.contents).map((spec): GroupSpecs => {
-    const stays = goal === 'none' || isKeptAhead(round, spec)
-    return { name: spec.name, goal: stays ? undefined : spec, good: spec }
-  })
-  return [...kept, ...dropped]
+  return [...ofLast, ...dropped.map((spec) => (isKeptAhead(round, spec) ? unchanged(spec.name) : rolledBack(spec)))]
 }
 
 /** The groups of the good revision that the newest one does not have. */

@@ -6,7 +6,7 @@ import { type ApplicationContext, droppedGroups, mayRollBack } from './applicati
 import type { GroupProgress } from './group-progress.ts'
 import type { GroupSpec } from './parsed-revision.ts'
 import { beginProbation } from './probation.ts'
-import type { Round } from './round.ts'
+import { nonEmpty, type Round } from './round.ts'
 import { needsStart } from './update-group.ts'
 
 /** Notes what the update finds when it begins. An instance that an operator stops from now on stays stopped. */
@@ -31,7 +31,7 @@ export function beginUpdate(
         instances.some(({ unit }) => instanceNames.has(unit.name) && cluster.owner(unit.name) !== name),
     )
     .map((group) => group.name)
-  return { ...(takenOver.length === 0 ? application : withLastRecord(application, { takenOver })), unitsToStart }
+  return { ...withLastRecord(application, { takenOver: nonEmpty(takenOver) }), unitsToStart }
 }
 
 /** Begins the rollback of an update that has failed, or halts the update. */

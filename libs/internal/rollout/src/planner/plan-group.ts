@@ -15,7 +15,7 @@ import { blockerByPhase, type StepEnd, stepEndByPhase } from './phases.ts'
 import { planRecovery } from './recovery.ts'
 import { leaveCandidates, pauseCandidates, planMoveRequests, transferCandidates } from './requested-steps.ts'
 import { isStepHalted, planRollingRequests, requestedText } from './rolling-requests.ts'
-import { type Decision, earliestAfter, only, type Round, type Write } from './round.ts'
+import { type Decision, earliestAfter, nonEmpty, only, type Round, type Write } from './round.ts'
 import { counterpart, type SpareNeed, type SparesPlan } from './spares.ts'
 import { type StepInProgress, stepKinds } from './step-kinds.ts'
 
@@ -298,8 +298,6 @@ function storedSteps(value: GroupSteps): GroupSteps | undefined {
   const isEmpty = Object.values(parts).every((part) => part === undefined)
   return isEmpty ? undefined : { ...parts, steps, spareCreatedAtMs: parts.spares && spareCreatedAtMs }
 }
-
-const nonEmpty = <Item>(items: readonly Item[] | undefined) => (items?.length === 0 ? undefined : items)
 
 /** Equal for two values between which no write is needed. The time of a spare's creation changes only with `spares`. */
 const keyOfSteps = (value: GroupSteps | undefined): string =>

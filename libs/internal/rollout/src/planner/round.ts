@@ -81,3 +81,6 @@ export const merge = ({ nowMs }: Round, decisions: readonly Decision[]): Decisio
     decisions.map(({ wakeAtMs }) => wakeAtMs),
   ),
 })
+
+/** A list in its stored form, which is absent if the list is empty. */
+export const nonEmpty = <Item>(items: readonly Item[] | undefined) => (items?.length === 0 ? undefined : items)
