@@ -4,7 +4,7 @@ import { type BackupOrders, type BackupResult, listedSnapshotsMax, type Snapshot
 import { withCommandCopies } from './command-copies.ts'
 import { DataFailureError, failureOf } from './failure.ts'
 import { filesOf, readJson, writeJson } from './job-files.ts'
-import { waitForStep, waitUntilResumed, waitUntilStarted, waitUntilStoppable, whilePaused } from './pause.ts'
+import { giveUpAfterADay, waitForStep, waitUntilResumed, waitUntilStarted, waitUntilStoppable, whilePaused } from './pause.ts'
 import type { LocalPlace } from './places.ts'
 import type { DataContext } from './ports.ts'
 import { locateRepository } from './repository-host.ts'
@@ -120,8 +120,10 @@ async function save(context: DataContext, earlier: readonly StoredSnapshot[], wa
   }
   const partial = await savePartial(context, places, parentFor('partial', earlier)?.id)
   let snapshot: Snapshot | undefined
+  const beganMs = context.clock.monotonicMs()
   try {
     while (snapshot === undefined) {
+      giveUpAfterADay(context, beganMs)
       await waitUntilStoppable(context, readStarting, () => wantPause(true))
       wantPause(true)
       await waitForStep(context, () => readOrders(context)?.awaitsStep === true)

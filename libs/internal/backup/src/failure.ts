@@ -44,6 +44,14 @@ export const damaged = ({ set }: RepositoryAccess, text: string): DataFailureErr
     hint: `keep the data of ${set.application} where it is, and repair the repository: see "A damaged repository" in docs/backups.md`,
   })
 
+/** The failure for a call of restic that was stopped for lack of progress. */
+export const stalled = (access: RepositoryAccess, command: string | undefined, limitMs: number): DataFailureError =>
+  new DataFailureError({
+    kind: 'stalled',
+    text: `the repository does not answer: restic ${command} has made no progress for ${limitMs / 1000} s`,
+    hint: `see whether its server works, and the network between it and ${access.hostName}`,
+  })
+
 /** Whether restic says that a disk or a quota is used up. OpenSSH's sftp has no code for that, and fails the write. */
 export const saysFull = (message: string): boolean =>
   /no space left|quota exceeded|insufficient storage|cap[ _]exceeded|storage ?full|storageQuotaExceeded/i.test(

@@ -3,14 +3,14 @@
  * A restart stops them at once, and systemd queues their start behind the gate. The gate ends with this process or at
  * its time limit, so the units come back whatever happens here, and a unit that was stopped stays stopped.
  */
-import type { BackupSet } from '@cluster/rollout'
+import { type BackupSet, pauseWaitMsMax } from '@cluster/rollout'
 import { hasEnded } from '@cluster/unit-manager'
 import { DataFailureError } from './failure.ts'
 import { filesOf, readJson, shortNameOf, writeJson } from './job-files.ts'
 import type { DataContext, PauseLimit, ServiceState } from './ports.ts'
 import { pauseLimit } from './save.ts'
 
-/** A running job is waited for without a limit, and a start, which may be replaying a log, for an hour. */
+/** A running job is waited for a day, and a start, which may be replaying a log, for an hour. */
 export type Obstacle = { readonly kind: 'job' | 'start'; readonly unit: string }
 
 /** Why the units must not be stopped now. `starting` are those that do not pass their health check. */
@@ -72,13 +72,22 @@ export const waitUntilStoppable = (
     return obstacle
   })
 
+/** Throws `not-ready` if the backup has waited for a day since this monotonic time. The job in its way goes on. */
+export function giveUpAfterADay({ clock }: DataContext, beganMs: number, unit = 'a job or a start'): void {
+  if (clock.monotonicMs() - beganMs <= pauseWaitMsMax) return
+  const text = `for a day, ${unit} has been in the way of the backup`
+  throw new DataFailureError({ kind: 'not-ready', text, hint: 'give each job a TimeoutStartSec=; see: fleetctl list-units' })
+}
+
 async function waitForNoObstacle(context: DataContext, look: () => Promise<Obstacle | undefined>): Promise<void> {
   const { clock, signal, say } = context
   let last: (Obstacle & { readonly sinceMs: number }) | undefined
+  const beganMs = clock.monotonicMs()
   for (;;) {
     const obstacle = await look()
     if (obstacle === undefined) return
     const { kind, unit } = obstacle
+    giveUpAfterADay(context, beganMs, unit)
     if (unit !== last?.unit || kind !== last.kind)
       say(`Waiting until ${unit} ${kind === 'job' ? 'has ended' : 'is ready'}.`)
     last = { ...obstacle, sinceMs: kind === last?.kind ? last.sinceMs : clock.monotonicMs() }

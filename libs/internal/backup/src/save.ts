@@ -95,7 +95,7 @@ export async function markChanged({ signal }: DataContext, places: readonly Loca
     const touch = ['-execdir', 'touch', '-a', '--no-create', '--no-dereference', '--', '{}', '+']
     using parent = openDirectory(dirname(path))
     const argv = ['find', top, '-ignore_readdir_race', ...pruned, '-type', 'f', '-newerct', since, ...touch]
-    await runOrThrow(argv, signal, parent.pinned)
+    await runOrThrow(argv, signal, { directory: parent.pinned })
   }
 }
 

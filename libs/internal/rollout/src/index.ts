@@ -96,6 +96,7 @@ export {
   type DataTaskResult,
   dataFailureSchema,
   listedSnapshotsMax,
+  pauseWaitMsMax,
   type Snapshot,
   snapshotSchema,
   taskResultSchema,

@@ -15,16 +15,19 @@ const clientOf = (client: string): string => trustedClient(client, () => true)
 
 const volumes: Volumes = {
   async inspect({ client, engine, name }, signal) {
-    const { code, stdout, errors } = await runCommand([clientOf(client), 'volume', 'inspect', name], { signal })
+    const { code, stdout, errors, isStalled } = await runCommand([clientOf(client), 'volume', 'inspect', name], { signal })
     if (code === 0) return storageOfVolume(v.parse(volumeInspectionSchema, JSON.parse(stdout)))
     if (errors.some((line) => /no such volume|not found/i.test(line))) return undefined
-    throw new Error(`${engine} cannot inspect the volume ${name}: ${errors.at(-1)}`)
+    throw new Error(`${engine} cannot inspect the volume ${name}: ${isStalled ? 'it does not answer' : errors.at(-1)}`)
   },
   async create(volume, command, signal) {
     const [client = '', ...words] = command ?? [volume.client, 'volume', 'create', volume.name]
     await runOrThrow([clientOf(client), ...words], signal)
   },
 }
+
+/** `sync` shows no progress while the kernel writes. */
+const flushMsMax = 3_600_000
 
 const host: Host = {
   root: '',
@@ -40,7 +43,7 @@ const host: Host = {
   addresses: () => Object.values(networkInterfaces()).flatMap((each = []) => each.map(({ address }) => address)),
   resolve: async (name) => (await lookup(name, { all: true }).catch(() => [])).map(({ address }) => address),
   async flush(paths, signal) {
-    if (paths.length > 0) await runOrThrow(['sync', '--file-system', '--', ...paths], signal)
+    if (paths.length > 0) await runOrThrow(['sync', '--file-system', '--', ...paths], signal, { stallMs: flushMsMax })
   },
 }
 

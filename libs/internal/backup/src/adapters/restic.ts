@@ -13,10 +13,11 @@ import {
   type RepositoryAccess,
   saysFull,
   setSecretCommand,
+  stalled,
 } from '../failure.ts'
 import type { PauseLimit, PlaceSize, Repository, RepositoryCall, SaveRequest } from '../ports.ts'
 import { literalPattern, type StoredSnapshot, snapshotRoot, storedSnapshotsSchema } from '../snapshots.ts'
-import { type CommandResult, runCommand, systemPath } from './command.ts'
+import { type CommandResult, runCommand, stallLimitMs, systemPath } from './command.ts'
 
 export const resticRepository: Repository = {
   create: async (call) => void (await restic(call, ['init'])),
@@ -110,7 +111,7 @@ const mountWords = (mounts: SaveRequest['sources']): readonly string[] =>
 /** The time that restic gets to remove its lock before a pause ends, and the same again to die. */
 const pauseMarginMs = 500
 
-/** Runs restic, and gives its result whatever the exit code. Throws the reason of the signal. */
+/** Runs restic, and gives its result whatever the exit code. Throws `stalled`, and the reason of the signal. */
 async function runRestic(context: RepositoryCall, words: readonly string[], options: ResticOptions = {}) {
   const { mounts, access = 'ro', pause, retryMs, onLine } = options
   const leftMs = pause && Math.max(1, pause.endsAtMs - context.clock.monotonicMs() - 2 * pauseMarginMs)
@@ -130,8 +131,9 @@ async function runRestic(context: RepositoryCall, words: readonly string[], opti
   }
   const signal = AbortSignal.any([context.signal, giveUp.signal])
   const environment = readResticEnvironment(context)
-  const result = await runCommand(argv, { environment, signal, onLine, onErrorLine, holds: pause?.pipe })
+  const result = await runCommand(argv, { environment, signal, clock: context.clock, onLine, onErrorLine, holds: pause?.pipe })
   context.signal.throwIfAborted()
+  if (result.isStalled) throw stalled(context, words[0], stallLimitMs)
   return { ...result, errors: result.errors.flatMap(plainLines) }
 }
 

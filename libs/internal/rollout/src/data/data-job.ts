@@ -78,6 +78,9 @@ export const dataFailureSchema = v.object({
 /** Why a backup, a restore or a move has failed. `text` names the place or the repository, and `hint` the remedy. */
 export type DataFailure = Stored<typeof dataFailureSchema>
 
+/** How long a backup or a transfer waits for running jobs and for budgets. It then fails, and stops nothing. */
+export const pauseWaitMsMax = 24 * 3_600_000
+
 /** How many of the snapshots in a repository are reported, newest first. */
 export const listedSnapshotsMax = 40
 

@@ -64,3 +64,11 @@ it('a snapshot keeps its size when a later backup lists it without one', () => {
   })
   expect(after?.lastRun?.snapshots?.map(({ bytes }) => bytes)).toEqual([3, 2, 1])
 })
+
+it('a transfer that is not admitted for a day fails, and leaves the units running', () => {
+  const record = recordWith({ kind: 'move', phase: 'admission', from: 'm1', to: 'm2' })
+  const after = (nowMs: number) =>
+    planBackupRecord(record, { ...nothingSeen, set: record.set, hasUnits: true, isAdmitted: () => false, nowMs })
+  expect(after(24 * hourMs - 1)).toBe(record)
+  expect(after(24 * hourMs)?.transfer).toMatchObject({ failure: { kind: 'not-ready' }, keepsStopped: undefined })
+})

@@ -16,7 +16,7 @@ import {
   taskMachineOf,
 } from './backup-record.ts'
 import type { BackupSet } from './backup-set.ts'
-import type { DataFailure, DataTaskResult } from './data-job.ts'
+import { type DataFailure, type DataTaskResult, pauseWaitMsMax } from './data-job.ts'
 
 /** What the leader knows about a backup set at one moment. */
 export type BackupObservation = {
@@ -193,7 +193,10 @@ function advance(record: BackupRecord, transfer: Transfer, seen: BackupObservati
     (kind === 'move' ? resultOn(from)?.failure : undefined) ??
     findObstacle(record, transfer, to, seen)
   if (failure !== undefined) return withFailedTransfer(record, transfer, failure, nowMs)
-  if (phase === 'admission') return seen.isAdmitted(transfer) ? enter(kind === 'move' ? 'final' : 'install') : record
+  if (phase === 'admission') {
+    if (seen.isAdmitted(transfer)) return enter(kind === 'move' ? 'final' : 'install')
+    return nowMs < transfer.sinceMs + pauseWaitMsMax ? record : withFailedTransfer(record, transfer, notAdmitted, nowMs)
+  }
   if (result?.snapshot === undefined || (phase === 'install' && mayStillRunAtHome(transfer, seen))) {
     return nowMs < transferDeadlineMs(record) ? record : withFailedTransfer(record, transfer, pauseLimit, nowMs)
   }
@@ -216,6 +219,12 @@ const mayStillRunAtHome = ({ kind, from, to, homeAnswer, isForced }: Transfer, s
   homeAnswer === undefined &&
   !seen.hasStopped(from) &&
   !(isForced && seen.isLost(from))
+
+const notAdmitted: DataFailure = {
+  kind: 'not-ready',
+  text: 'for a day, a running job or a budget has not allowed the units to stop',
+  hint: 'see what is in the way with "fleetctl status", or add --force',
+}
 
 const pauseLimit: DataFailure = {
   kind: 'pause-limit',
