@@ -4,7 +4,14 @@ import { type BackupOrders, type BackupResult, listedSnapshotsMax, type Snapshot
 import { withCommandCopies } from './command-copies.ts'
 import { DataFailureError, failureOf } from './failure.ts'
 import { filesOf, readJson, writeJson } from './job-files.ts'
-import { giveUpAfterADay, waitForStep, waitUntilResumed, waitUntilStarted, waitUntilStoppable, whilePaused } from './pause.ts'
+import {
+  giveUpAfterADay,
+  waitForStep,
+  waitUntilResumed,
+  waitUntilStarted,
+  waitUntilStoppable,
+  whilePaused,
+} from './pause.ts'
 import type { LocalPlace } from './places.ts'
 import type { DataContext } from './ports.ts'
 import { locateRepository } from './repository-host.ts'

@@ -76,7 +76,11 @@ export const waitUntilStoppable = (
 export function giveUpAfterADay({ clock }: DataContext, beganMs: number, unit = 'a job or a start'): void {
   if (clock.monotonicMs() - beganMs <= pauseWaitMsMax) return
   const text = `for a day, ${unit} has been in the way of the backup`
-  throw new DataFailureError({ kind: 'not-ready', text, hint: 'give each job a TimeoutStartSec=; see: fleetctl list-units' })
+  throw new DataFailureError({
+    kind: 'not-ready',
+    text,
+    hint: 'give each job a TimeoutStartSec=; see: fleetctl list-units',
+  })
 }
 
 async function waitForNoObstacle(context: DataContext, look: () => Promise<Obstacle | undefined>): Promise<void> {

@@ -4,6 +4,7 @@ import { isPathWithin } from '@cluster/prelude'
 import type { Snapshot } from '@cluster/rollout'
 import { runOrThrow } from './adapters/command.ts'
 import { DataFailureError } from './failure.ts'
+import { refuseLinksOut } from './links.ts'
 import { excludeHint, findPlaces, hasFiles, type KnownVolumes, type LocalPlace } from './places.ts'
 import type { DataContext, PauseLimit } from './ports.ts'
 import { inspect, openDirectory, openPlace, withOpened } from './safe-path.ts'
@@ -33,7 +34,8 @@ export type SaveNotes = {
 
 /**
  * The places to save, and the names of those that are left out. restic itself would skip a missing path, or save an
- * empty mount point, and report success. Adds to `notes`. Throws `place-missing`, `place-empty` and `place-unsupported`.
+ * empty mount point, and report success. Adds to `notes`. Throws `place-missing`, `place-empty`, `place-unsupported` and
+ * `link-out`.
  */
 export async function choosePlaces(context: DataContext, notes: SaveNotes) {
   const found = await findPlaces(context, notes.volumes)
@@ -65,6 +67,7 @@ export async function choosePlaces(context: DataContext, notes: SaveNotes) {
     })
   }
   notes.empty.push(...unknown)
+  refuseLinksOut(context, present)
   return { places: present, skipped }
 }
 

@@ -84,6 +84,7 @@ export {
   type BackupSet,
   backupJobOf,
   backupSecretName,
+  excludedKey,
   isBackupUnit,
   readBackupSet,
 } from './data/backup-set.ts'

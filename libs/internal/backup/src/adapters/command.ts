@@ -27,7 +27,12 @@ export type CommandOptions = {
 }
 
 /** `code` is 127 if there is no such program. `errors` has the last lines of stderr. `isStalled`: it was stopped for lack of progress. */
-export type CommandResult = { readonly code: number; readonly stdout: string; readonly errors: readonly string[]; readonly isStalled: boolean }
+export type CommandResult = {
+  readonly code: number
+  readonly stdout: string
+  readonly errors: readonly string[]
+  readonly isStalled: boolean
+}
 
 const errorLinesMax = 200
 

@@ -15,7 +15,9 @@ const clientOf = (client: string): string => trustedClient(client, () => true)
 
 const volumes: Volumes = {
   async inspect({ client, engine, name }, signal) {
-    const { code, stdout, errors, isStalled } = await runCommand([clientOf(client), 'volume', 'inspect', name], { signal })
+    const { code, stdout, errors, isStalled } = await runCommand([clientOf(client), 'volume', 'inspect', name], {
+      signal,
+    })
     if (code === 0) return storageOfVolume(v.parse(volumeInspectionSchema, JSON.parse(stdout)))
     if (errors.some((line) => /no such volume|not found/i.test(line))) return undefined
     throw new Error(`${engine} cannot inspect the volume ${name}: ${isStalled ? 'it does not answer' : errors.at(-1)}`)

@@ -43,7 +43,10 @@ it('a stalled command ends although it ignores SIGINT, and its child keeps its o
 it('the input and output of a grandchild count as progress', async () => {
   const [stop, started] = [new AbortController(), new EventEmitter()]
   const script = `top=$$; sh -c "head -c 1000000 /dev/zero > /dev/null; echo $top; exec sleep 600" & trap "kill $!" INT; wait`
-  const running = runCommand(['sh', '-c', script], { signal: stop.signal, onLine: (line) => started.emit('line', line) })
+  const running = runCommand(['sh', '-c', script], {
+    signal: stop.signal,
+    onLine: (line) => started.emit('line', line),
+  })
   const { bytes } = readActivity(processTreeOf(Number(await once(started, 'line'))))
   stop.abort()
   expect([bytes > 2_000_000, (await running).isStalled]).toEqual([true, false])

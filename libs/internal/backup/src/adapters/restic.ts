@@ -131,7 +131,14 @@ async function runRestic(context: RepositoryCall, words: readonly string[], opti
   }
   const signal = AbortSignal.any([context.signal, giveUp.signal])
   const environment = readResticEnvironment(context)
-  const result = await runCommand(argv, { environment, signal, clock: context.clock, onLine, onErrorLine, holds: pause?.pipe })
+  const result = await runCommand(argv, {
+    environment,
+    signal,
+    clock: context.clock,
+    onLine,
+    onErrorLine,
+    holds: pause?.pipe,
+  })
   context.signal.throwIfAborted()
   if (result.isStalled) throw stalled(context, words[0], stallLimitMs)
   return { ...result, errors: result.errors.flatMap(plainLines) }

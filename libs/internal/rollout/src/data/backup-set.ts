@@ -35,6 +35,8 @@ const backedUpPlaceSchema = v.object({
   followed: v.optional(names),
   /** Only units that have yet to run may use it, such as the service of a timer. So it may be missing until it has had files. */
   isOptional: v.optional(v.literal(true)),
+  /** Only containers use it, so a symbolic link in it means one of their paths. */
+  isInContainer: v.optional(v.literal(true)),
   /** The command line with which a companion creates the volume, with its options. */
   create: v.optional(names),
 })
@@ -122,6 +124,7 @@ export function readBackupSet(
       excludes: excludes.filter((each) => isPathWithin(each, key)).map((each) => each.slice(key.length + 1)),
       followed: followedIn(key),
       isOptional: included.some((use) => use.key === key && use.member.isLaunched) ? undefined : true,
+      isInContainer: included.every((use) => !isPathWithin(use.key, key) || mountsInContainer(use.member)) || undefined,
       create: creations.find(({ volume }) => `volume:${volume}` === key)?.argv,
     }),
   )
@@ -148,6 +151,9 @@ export function readBackupSet(
     pauseMs,
   }
 }
+
+const mountsInContainer = (member: BackupMember): boolean =>
+  describeUnit(member).data.declared.some(({ client }) => client !== undefined)
 
 /** The key of a word of `BackupExclude=`: a path, a volume, a variable, or a name as `fleetctl data list` prints it. */
 export function excludedKey(word: string): string {
