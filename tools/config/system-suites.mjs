@@ -155,6 +155,7 @@ export const systemSuites = [
   },
   { ...installed('failures'), needs: ['package', 'rootfs-containers', 'chromium'] },
   installed('data', 'containers'),
+  installed('verification', 'containers'),
   postgres,
   compose,
   cloudConfig('cloud-config', 'cloud-config', 'containers'),
