@@ -47,9 +47,9 @@ export function createDataJobs(program: readonly string[], root = '') {
   }
 }
 
-/** A verification can write only to a /var/tmp that systemd deletes with the unit, and it yields to the machine's units. */
+/** A verification has a /var/tmp that systemd deletes with the unit, and it yields to the machine's units. */
 const verificationProperties = [
-  ...['PrivateTmp=yes', 'ProtectSystem=strict', 'ProtectHome=read-only'],
+  'PrivateTmp=yes',
   ...['CPUWeight=20', 'IOWeight=20', 'IOSchedulingClass=best-effort', 'IOSchedulingPriority=7'],
   ...['MemoryMax=50%', 'OOMScoreAdjust=1000'],
 ]
