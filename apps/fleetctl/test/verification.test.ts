@@ -36,6 +36,8 @@ describe.each([
     const { latest, verified } = (await backup()) ?? {}
     expect([verified?.machine, other.backups.verified]).toMatchObject([third, [{ id: latest?.id }]])
     expect(await succeed('data list')).toMatch(/VERIFIED\n.*0B\t+\d+ s ago\n$/)
+    await cluster.client.uncordon(first)
+    expect(await succeed('status')).toMatch(/newest verified backups: db.service \d+ s old/)
     expect(await succeed('status shop/')).toMatch(/the newest verified one is \d+ s old/)
   })
 })
@@ -49,12 +51,15 @@ it('data verify makes a verification of its own, and reports damage until one su
   expect(failed.output).not.toContain('sesame')
   expect((await backup())?.verified).toBeUndefined()
   expect(await run('status')).toMatchObject({ exit: 1, output: expect.stringContaining('it is unverified') })
+  other.backups.faults.set('verify', 'hang')
+  expect((await run('data verify --timeout 3 db')).output).toContain('has not finished in time')
+  expect((await run('status')).output).toContain('could not verify: pack 1a2b')
   other.backups.faults.clear()
   const answer = JSON.parse(await succeed('data verify --json db'))
   expect(answer).toMatchObject({ outcome: 'verified', machine: third, snapshot: (await backup())?.latest })
   const ops = createFleetOps(cluster.client, { clock: cluster.clock })
   expect(await cluster.wait(ops.verifyBackup('db'))).toEqual(answer.snapshot)
-  expect(other.backups.verified).toHaveLength(3)
+  expect(await run('status')).not.toMatchObject({ output: expect.stringContaining('could not verify') })
 })
 
 it.each([
@@ -65,7 +70,7 @@ it.each([
   expect(await run('data verify db')).toMatchObject({ exit: 1, output: expect.stringContaining('cannot be verified') })
   expect(await succeed('data list')).toMatch(/unverified\n.*cannot be verified, because no other machine/)
   await cluster.client.uncordon(first)
-  await succeed('status')
+  expect(await succeed('status')).toContain('db.service is unverified')
   expect([other.secrets.sets.size, other.backups.verified]).toEqual([0, []])
 })
 

@@ -92,11 +92,13 @@ async function applyShop({ client, clock, wait }: Awaited<ReturnType<typeof open
   await wait(createFleetOps(client, { clock }).apply('shop', { 'db.service': text }))
 }
 
-it('has the age of the last good backup of each application', async () => {
+it('has the age of the last good backup, and of the newest verified one, of each application', async () => {
   await using cluster = await openCluster()
   await applyShop(cluster)
   await cluster.clock.advance(10_000)
-  expect(await cluster.scrape()).toMatch(/\nfleet_data_backup_age_seconds{application="shop"} 1\d\n/)
+  const metrics = await cluster.scrape()
+  expect(metrics).toMatch(/\nfleet_data_backup_age_seconds{application="shop"} 1\d\n/)
+  expect(metrics).toMatch(/\nfleet_data_verified_age_seconds{application="shop"} 1\d\n/)
 })
 
 it('reads nothing from the registry in the store, and the certificates once a minute', async () => {

@@ -98,10 +98,6 @@ export const describeVerifiedAge = (ageMs: number | undefined): string =>
 export const findOnlyMachine = ({ repositoryHost }: FleetBackup): string | undefined =>
   repositoryHost?.isHome ? repositoryHost.machine : undefined
 
-/** Why the last verification has failed. */
-export const findVerificationFailure = ({ verification }: FleetBackup): BackupFailure | undefined =>
-  verification?.state === 'failed' ? verification.failure : undefined
-
 /** The state of a set's latest verification; `undefined` if it has succeeded, or none has begun. */
 export function describeVerification({ verification }: Pick<FleetBackup, 'verification'>): string | undefined {
   switch (verification?.state) {

@@ -10,7 +10,6 @@ import {
   findBackupFailure,
   findFailedRestore,
   findOnlyMachine,
-  findVerificationFailure,
   restoreCommandFor,
   restoreRetryText,
   verifyCommand,
@@ -178,7 +177,7 @@ export function backupProblem(
 /** The problem of a set whose backups succeed, but may not bring the data back. Being unverified alone is none. */
 function unprovenBackupProblem(backup: FleetBackup, age: string): ClusterProblem | undefined {
   const { unit: about, application, verification } = backup
-  const [only, failure] = [findOnlyMachine(backup), findVerificationFailure(backup)]
+  const [only, failure] = [findOnlyMachine(backup), verification?.failure]
   if (only !== undefined) {
     const summary = `has its backups only on ${only}, the machine that has its data`
     const remedy = { text: 'when the repository is elsewhere', command: backupCommand(about) }
@@ -186,7 +185,8 @@ function unprovenBackupProblem(backup: FleetBackup, age: string): ClusterProblem
     return { code: 'backup-local', about, ...text }
   }
   if (failure === undefined) return undefined
-  const summary = `has a backup that ${verification?.machine} could not verify: ${failure.text}`
+  const by = verification?.state === 'failed' ? verification.machine : 'the last attempt'
+  const summary = `has a backup that ${by} could not verify: ${failure.text}`
   const remedy = { text: 'to try again', command: verifyCommand(about) }
   const text = subjectText('data-backup', about, summary, remedy, age, ...(failure.hint ? [failure.hint] : []))
   return { code: 'verification-failed', about, failure, ...text }

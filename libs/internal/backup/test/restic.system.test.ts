@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { systemClock as clock } from '@cluster/prelude'
+import type { BackupResult } from '@cluster/rollout'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { machinePorts } from '../src/index.ts'
 import { removeTree, resolveLinks } from '../src/safe-path.ts'
@@ -44,6 +45,28 @@ it('a restore keeps owners, pipes and whiteouts, and takes out devices, setuid b
     ...['capable 0:0', 'gone 0:0', 'inner 0:0', 'outer 65534:0', 'pipe 0:0', 'rows 999:70'],
   ])
   expect(() => resolveLinks(home.root, `${db}/outer`)).toThrow('is a link that a unit or another user')
+})
+
+it('a verification needs no lock, finds a corrupt and a missing pack, and passes after the documented repair', async () => {
+  const home = createWorld({ mode: 'live' }).machine('node1', { '/var/lib/db/': '' })
+  const real = { repository, clock, environmentFile: environmentOn(home) }
+  const restic = (script: string) => sh(home.root, `set -a; . ${real.environmentFile}; ${script}`)
+  const verify = async ({ snapshot = { id: '', atMs: 0 } }: BackupResult) =>
+    (await home.task({ action: 'verify', snapshot }, real)).failure
+  restic('head -c 1M /dev/urandom > var/lib/db/rows')
+  const first = await home.backup({}, real)
+  // No command could create its lock in here.
+  restic('rmdir repository/locks; touch repository/locks')
+  expect(await verify(first)).toBeUndefined()
+  restic('rm repository/locks; mkdir repository/locks')
+  const pack = restic('ls -S repository/data/*/* | head -n 1').trim()
+  restic(`dd if=/dev/zero of=${pack} bs=1k count=1 conv=notrunc status=none`)
+  expect(await verify(first)).toMatchObject({ kind: 'damaged', text: expect.stringContaining('cannot be restored') })
+  restic(`rm ${pack}`)
+  expect(await verify(first)).toMatchObject({ kind: 'damaged', text: expect.stringContaining('does not exist') })
+  restic('restic rebuild-index')
+  await home.backup({}, real)
+  expect(await verify(await home.backup({}, real))).toBeUndefined()
 })
 
 /** Mounts a directory of the machine on another one, until the test ends. */

@@ -147,6 +147,7 @@ it('tells of the backup of a unit, of its move, and of the restore after a loss'
   await wait(client.startTransfer('db.service', { kind: 'move' }))
   const rows = [
     { term: 'Last backup', text: expect.stringMatching(/^\d+ s ago$/) },
+    { term: 'Verified copy', text: expect.stringMatching(/^unverified; its verification waits for a move/) },
     { term: 'Data', text: 'move to m0: copying the data while the units run' },
   ]
   expect(await test.read('unit', { name: 'db.service' })).toMatchObject({

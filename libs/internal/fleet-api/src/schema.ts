@@ -548,7 +548,7 @@ export const backup = wireObject({
     v.optional(verifiedSchema),
   ),
   verification: withOpenApiDescription(
-    'The latest one. waiting: for a transfer, or for a free machine. no-machine: no other machine may run the units',
+    'The latest one. waiting: for a transfer, or for a free machine. no-machine: no other machine may run the units. A failure stays until a success',
     v.optional(
       v.object({
         id: v.string(),

@@ -113,6 +113,7 @@ export {
 export {
   localRepositoryHint,
   planVerification,
+  standingFailureOf,
   type VerificationObservation,
   verificationDueAtMs,
   withVerificationRequest,

@@ -86,7 +86,11 @@ export function runCommand([program = '', ...words]: readonly string[], options:
 }
 
 /** Runs a command that must succeed, and gives its stdout. */
-export async function runOrThrow(argv: readonly string[], signal?: AbortSignal, options?: CommandOptions): Promise<string> {
+export async function runOrThrow(
+  argv: readonly string[],
+  signal?: AbortSignal,
+  options?: CommandOptions,
+): Promise<string> {
   const { code, stdout, errors, isStalled } = await runCommand(argv, { ...options, signal })
   signal?.throwIfAborted()
   if (isStalled) throw new Error(`${argv.slice(0, 3).join(' ')} has made no progress, and was stopped`)

@@ -9,6 +9,7 @@ import {
   isUpdating,
   type Proposal,
   revisionInstances,
+  standingFailureOf,
   type Transfer,
   type Verification,
   wantedRevision,
@@ -248,4 +249,7 @@ export function toBackup(job: string, record: BackupRecord): FleetBackup {
 
 const toTransfer = ({ secret, wanted, isForced, isInitial, ...shown }: Transfer) => shown
 
-const toVerification = ({ secret, unfit, ...shown }: Verification) => shown
+function toVerification(verification: Verification) {
+  const { secret, unfit, ...shown } = verification
+  return { ...shown, failure: standingFailureOf(verification) }
+}

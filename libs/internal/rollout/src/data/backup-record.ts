@@ -82,6 +82,7 @@ const verificationSchema = v.object({
   secret: v.optional(secretSchema),
   /** The machines that have failed for a reason of their own, such as a lack of space. */
   unfit: v.optional(names),
+  /** Without `unfit`, in a verification that has not ended: that of the one before it, which stands until a success. */
   failure: v.optional(dataFailureSchema),
 })
 

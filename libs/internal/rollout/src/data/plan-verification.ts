@@ -58,8 +58,17 @@ export function planVerification(record: BackupRecord, seen: VerificationObserva
 /** The record with a new request. It replaces a verification that runs, whose result would be from before the request. */
 export const withVerificationRequest = (record: BackupRecord, nowMs: number): BackupRecord => ({
   ...record,
-  verification: { id: nextId(record.verification, nowMs), state: 'waiting', sinceMs: nowMs },
+  verification: {
+    id: nextId(record.verification, nowMs),
+    state: 'waiting',
+    sinceMs: nowMs,
+    failure: standingFailureOf(record.verification),
+  },
 })
+
+/** The failure that is still to be reported. A new attempt does not end it, and a try on one of several machines is none. */
+export const standingFailureOf = (verification: Verification | undefined): DataFailure | undefined =>
+  verification?.state === 'failed' || verification?.unfit === undefined ? verification?.failure : undefined
 
 /** When time alone changes the plan for a record, in milliseconds since the Unix epoch; `Infinity` if it never does. */
 export function verificationDueAtMs({ latest, verification, verified }: BackupRecord): number {
@@ -117,13 +126,16 @@ function withDue(record: BackupRecord, { secret, nowMs }: VerificationObservatio
 function start(record: BackupRecord, verification: Verification, seen: VerificationObservation): BackupRecord {
   const { latest: snapshot, verified, transfer } = record
   const { secret, home, nowMs } = seen
-  const { unfit = [], failure } = verification
-  const enter = (state: Verification['state']): BackupRecord =>
-    state === verification.state ? record : { ...record, verification: { ...verification, state, sinceMs: nowMs } }
+  const { unfit = [] } = verification
+  const enter = (state: Verification['state'], more?: Partial<Verification>): BackupRecord =>
+    state === verification.state
+      ? record
+      : { ...record, verification: { ...verification, ...more, state, sinceMs: nowMs } }
   if (isTransferring(transfer)) return enter('waiting')
   const candidates = seen.eligible().filter((machine) => machine !== home && !unfit.includes(machine))
   if (candidates.length === 0 || snapshot === undefined || secret === undefined || home === undefined)
-    return enter(failure === undefined ? 'no-machine' : 'failed')
+    // Nobody could end an earlier failure without a machine.
+    return unfit.length > 0 ? enter('failed') : enter('no-machine', { failure: undefined })
   const free = candidates.filter((machine) => !seen.isReceiving(machine) && !seen.isVerifying(machine))
   // The machine of the last success has had the secret already, and has restic and the space.
   const machine = free.find((each) => each === verified?.machine) ?? free[0]
@@ -151,7 +163,7 @@ function follow(record: BackupRecord, running: RunningVerification, seen: Verifi
     !seen.isReceiving(machine) &&
     seen.secret?.sha256 === running.secret.sha256 &&
     (seen.isSilent(machine) || seen.eligible().includes(machine))
-  if (!mayGoOn) return enter('waiting', { failure: undefined, unfit: undefined })
+  if (!mayGoOn) return enter('waiting', { failure: standingFailureOf(running), unfit: undefined })
   const failure = result?.failure ?? (nowMs >= verificationDueAtMs(record) ? noAnswer : undefined)
   if (failure === undefined) return record
   const isNotOpened = failure.kind === 'no-repository' || failure.kind === 'unreachable'
