@@ -11,6 +11,15 @@ const failure = (pattern: RegExp) => ({ code: 1, output: expect.stringMatching(p
 const ask = (machine: string, statement: string) =>
   untilSucceeds(cluster, machine, `psql -XAt -h 127.0.0.1 -U postgres -c "${statement}"`)
 
+const hasNoScratch = '! ls /var/tmp | grep fleet-data'
+/** Puts a script before restic on a machine. `arms` are those of a `case` over its arguments. */
+const wrapRestic = (machine: string, arms: string) =>
+  sh(
+    `printf '%s\\n' '#!/bin/sh' 'case "$*" in ${arms};; esac' 'exec /usr/bin/restic "$@"' > /usr/local/bin/restic
+    chmod +x /usr/local/bin/restic`,
+    machine,
+  )
+
 const notes = '[Service]\nExecStart=/bin/sh -c "date > $STATE_DIRECTORY/1; exec sleep infinity"\nStateDirectory=%p\n'
 const fleetKeys = '[X-Fleet]\nMinReadySec=1\nBackup=yearly\n'
 
@@ -62,7 +71,7 @@ it('a tablespace outside the data fails the backup and the move, until the unit 
 it('the other machine verifies a backup, keeps nothing of it, and finds a corrupt file', async () => {
   await untilSucceeds(cluster, 'm1', 'fleetctl data list late | grep -E "ago.*ago$"')
   expect(await sh('fleetctl data verify db')).toMatch(/node2 has checked the repository, and restored snapshot/)
-  expect(await sh('find /var/tmp -name "*fleet-*" ! -name "*fleetd*"', 'm2')).toBe('')
+  await untilSucceeds(cluster, 'm2', hasNoScratch)
   // The size stays, so only the restore can notice it.
   await sh(`cp -a restic/store restic/good; pack=$(ls -S restic/store/data/*/* | head -n 1)
     dd if=/dev/zero of=$pack bs=1k seek=1 count=1000 conv=notrunc`)
@@ -72,16 +81,23 @@ it('the other machine verifies a backup, keeps nothing of it, and finds a corrup
   await sh('rm -r restic/store; mv restic/good restic/store; fleetctl data verify db')
 })
 
+it('only root can read a trial restore, and it is deleted also if its program is killed', async () => {
+  await wrapRestic('m2', '*" restore "*) /usr/bin/restic "$@"; exec sleep 998')
+  const verifying = fleetctl('data verify db')
+  await untilSucceeds(cluster, 'm2', 'pgrep -fx "sleep 998"')
+  const path = (await sh('find /var/tmp -name pg_control', 'm2')).trim()
+  expect(await sh(`test -s ${path}; ! runuser -u postgres cat ${path}`, 'm2')).toContain('Permission denied')
+  await sh('rm /usr/local/bin/restic; systemctl kill --signal=KILL "fleet-data-db-*"', 'm2')
+  expect(await verifying).toEqual(failure(/has failed on \S*node2/))
+  await untilSucceeds(cluster, 'm2', hasNoScratch)
+})
+
 it('a frozen server fails a backup, and a frozen prune does not hide the saved snapshot', async () => {
   const home = (await machinesRunning(cluster.lab, 'db.service')).join()
   const latest = () => sh(`fleetctl data list --json db | grep -A1 -m1 '"latest"'`)
   const before = await latest()
   // On this machine, the prune of the database meets a server that accepts the connection and says nothing.
-  await sh(
-    `printf '%s\\n' '#!/bin/sh' 'case "$*" in forget*) set -- "$@" -o sftp.command="sleep 999";; esac' 'exec /usr/bin/restic "$@"' \\
-      > /usr/local/bin/restic; chmod +x /usr/local/bin/restic`,
-    home,
-  )
+  await wrapRestic(home, 'forget*) set -- "$@" -o sftp.command="sleep 999"')
   const pruning = fleetctl('data backup db')
   await untilSucceeds(cluster, home, 'pgrep -fx "sleep 999"')
   await sh('systemctl kill --signal=STOP repository')
