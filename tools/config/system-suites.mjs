@@ -134,6 +134,7 @@ export const systemSuites = [
     'container-updates',
     'data-claims',
     'data-faults',
+    'data-loss',
     'docker',
     'exec',
     'files',

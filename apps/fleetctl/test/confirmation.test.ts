@@ -36,6 +36,7 @@ const asking: Readonly<Record<string, readonly string[]>> = {
   'data verify': [],
   'data restore': [],
   'data cancel': [],
+  'data remove': [],
   adopt: ['own'],
   drain: ['m1'],
   rebalance: [''],

@@ -162,7 +162,7 @@ it('a restore takes the snapshot that it has shown, and revives a unit that has 
     "
   `)
   expect(disk.get(`${place}.before-restore`)).toBe('rows 2')
-  expect(await succeed('data list')).toMatch(/set the earlier data aside on m2.*state:shop.before-restore/)
+  expect(await succeed('data list')).toMatch(/no unit uses \/var\/lib\/shop.before-restore.* on m2/)
   const [, newest = ''] = /^db.service\s+(\w{8})/m.exec(await succeed('data list --snapshots shop/')) ?? []
   await succeed(`data restore --yes --snapshot ${newest} db m3`)
   expect(served(shop)).toEqual(['m3: rows 2'])
@@ -184,7 +184,7 @@ it('a move with data goes on without its command, can be canceled, and fails if 
   faults.clear()
   await succeed(`${commandIn(failed.output, 'move')} --yes`)
   expect(served(shop)).toEqual(['m3: rows 2'])
-  expect(await succeed('data list')).toContain('a copy was left behind on m2')
+  expect(await succeed('data list')).toContain('no unit uses /var/lib/shop on m2')
 
   world.meanwhile = () => {
     for (const index of cluster.runsOn('db.service').filter((index) => index === 0))

@@ -123,7 +123,7 @@ it.each([false, true])(
     await succeed(`${/fleetctl (move .*)/.exec((await run('status')).output)?.[1]} --yes`)
     await advance(world, 5000)
     expect([served(), await troubles()]).toEqual([['m2: rows 2'], []])
-    expect(await succeed('data list')).toContain('left behind on m3')
+    expect(await succeed('data list')).toContain('no unit uses /var/lib/shop on m3')
   },
 )
 

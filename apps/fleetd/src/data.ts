@@ -2,13 +2,13 @@
 import { once } from 'node:events'
 import { hostname } from 'node:os'
 import { createInterface } from 'node:readline'
-import { failureOf, machinePorts, runBackup, runResticForOperator, runTask } from '@cluster/backup'
+import { failureOf, machinePorts, runBackup, runCopyTask, runResticForOperator, runTask } from '@cluster/backup'
 import { systemClock as clock } from '@cluster/prelude'
 import type { DataFailure, DataTask } from '@cluster/rollout'
 import { version } from './version.ts'
 
 const usage = `Usage: fleet-data restic ENVIRONMENT-FILE ARGUMENT...
-Runs restic with the variables of a restic.env. fleetd uses the commands "backup" and "task".`
+Runs restic with the variables of a restic.env. fleetd uses the commands "backup", "task" and "copies".`
 
 const stop = new AbortController()
 const common = { ...machinePorts, clock, signal: stop.signal, hostName: hostname() }
@@ -42,9 +42,18 @@ async function task(job: string): Promise<number> {
   return result.failure === undefined ? 0 : 1
 }
 
+/** Reads the task from the first line of the input. A deletion goes on after the end of the input. */
+async function copies(): Promise<number> {
+  const [line] = await once(createInterface(process.stdin), 'line')
+  process.stdin.destroy()
+  console.log(JSON.stringify(await runCopyTask(common, JSON.parse(line))))
+  return 0
+}
+
 async function main([command, first, ...rest]: readonly string[]): Promise<number> {
   if (command === 'backup' && first !== undefined && rest[0] !== undefined) return backup(first, rest[0])
   if (command === 'task' && first !== undefined) return task(first)
+  if (command === 'copies') return copies()
   if (command === 'restic' && first !== undefined)
     return runResticForOperator({ ...common, environmentFile: first }, rest)
   if (command === '--version') {

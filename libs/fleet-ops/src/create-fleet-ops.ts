@@ -16,6 +16,7 @@ import { followRebalance, proposeRebalance } from './cluster/rebalance.ts'
 import type { OpsContext } from './context.ts'
 import { listData } from './data/list-data.ts'
 import { requireArrived, requireSaved, requireVerified } from './data/outcome-errors.ts'
+import { findUnusedCopies, removeCopies, requireRemoved } from './data/remove-data.ts'
 import { requireBackup, runBackup } from './data/run-backup.ts'
 import { runVerification } from './data/run-verification.ts'
 import { followTransfer, isRestoreDueAgain, timeLeftMs } from './data/transfer.ts'
@@ -139,6 +140,12 @@ function createClusterMethods({ fleet, clock }: OpsContext) {
       for (const machineId of await findMachineIds({ fleet, signal }, machines)) await fleet.uncordon(machineId, signal)
     },
     listData: async ({ signal } = {}) => listData(await readMirror({ fleet, signal })),
+    listUnusedData: (of, { signal } = {}) => fleet.listDataCopies({ of }, signal),
+    async removeData(name, { signal, machine } = {}) {
+      const context = { fleet, signal }
+      const [machineId] = machine === undefined ? [] : await findMachineIds(context, machine)
+      return requireRemoved(await removeCopies(context, await findUnusedCopies(context, name, machineId)))
+    },
     async backUp(name, { signal, timeoutMs, onEvent } = {}) {
       const context = { fleet, clock, signal }
       const running = runBackup(context, await requireBackup(context, name), { timeoutMs })

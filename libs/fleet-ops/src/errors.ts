@@ -54,6 +54,8 @@ export type FleetOpsErrorCode =
   | 'fleet-ops/verification-failed'
   /** A restore, or a move with data, has failed. */
   | 'fleet-ops/transfer-failed'
+  /** A copy of data was not deleted: a unit uses it, its machine does not answer, or it is not the unit's own. */
+  | 'fleet-ops/data-kept'
   /** Another client started, stopped or destroyed the unit, or replaced the update, during the wait. */
   | 'fleet-ops/withdrawn'
   /** The wait timed out. The request stays in effect. */

@@ -4,6 +4,7 @@ import type {
   ApplicationHistoryEntry,
   ApplicationStatus,
   FleetBackup,
+  FleetDataCopy,
   FleetSecrets,
   FleetUnitState,
   MergedLogLine,
@@ -102,6 +103,8 @@ export type DestroyOptions = CallOptions<ApplicationEvent> &
   BackupPasswordOption & {
     /** Destroy an application although a restore has left its data incomplete. */
     readonly isForced?: boolean | undefined
+    /** Afterwards delete the application's data on all machines, as `removeData` does. Its snapshots stay. */
+    readonly removesData?: boolean | undefined
   }
 
 /** The options of `setSecrets`. */
@@ -226,8 +229,9 @@ export type FleetOps = {
    */
   readonly scale: (name: string, count: number, options?: ScaleOptions) => Promise<Application>
   /**
-   * Removes units, or an application with its history and secrets. Resolves when the units have stopped. Data stays.
-   * @throws FleetOpsError `fleet-ops/stop-failed`
+   * Removes units, or an application with its history and secrets. Resolves when the units have stopped. Data stays,
+   * except with `removesData`.
+   * @throws FleetOpsError `fleet-ops/stop-failed` or `fleet-ops/data-kept`
    */
   readonly destroy: (name: string, options?: DestroyOptions) => Promise<void>
   /** All applications. Their groups have no `instances`; `getApplication` has them. */
@@ -300,6 +304,16 @@ export type FleetOps = {
 
   /** Every volume and directory in which units keep data, with its machine and its backup. */
   readonly listData: (options?: ReadOptions) => Promise<readonly DataEntry[]>
+  /** The copies that no unit uses, each with its `machineId`, `path` and `bytes`. `name` may be a destroyed one. */
+  readonly listUnusedData: (name?: string, options?: ReadOptions) => Promise<readonly FleetDataCopy[]>
+  /**
+   * Deletes the copies of `listUnusedData`, on `machine` or on all, and resolves to them. It needs the right `manage`.
+   * @throws FleetOpsError `fleet-ops/data-kept` if one stays; the others are deleted
+   */
+  readonly removeData: (
+    name: string,
+    options?: ReadOptions & { readonly machine?: string | undefined },
+  ) => Promise<readonly FleetDataCopy[]>
   /** Backs up a unit with `Backup=` now. @throws FleetOpsError `fleet-ops/backup-failed` */
   readonly backUp: (name: string, options?: CallOptions<BackupEvent>) => Promise<BackupSnapshot>
   /**

@@ -9,6 +9,7 @@ export type {
   ApplicationHistoryEntry,
   ApplicationInstance,
   FleetBackup,
+  FleetDataCopy as DataCopy,
   FleetRefusal,
   FleetUnitState,
   MergedLogLine as LogLine,

@@ -75,7 +75,6 @@ export { createFleetOps } from './create-fleet-ops.ts'
 export {
   type BackupOutcome,
   describeBackup,
-  describeCopy,
   describeTransfer,
   describeVerification,
   findActiveTransfer,
@@ -99,6 +98,17 @@ export {
   renderVerificationOutcome,
   silentHomeText,
 } from './data/outcome-text.ts'
+export {
+  type DataRemoval,
+  describeKeptCopy,
+  describeRemovalOf,
+  describeStoredCopy,
+  findApplicationCopies,
+  findUnusedCopies,
+  isRemovable,
+  removeCopies,
+  requireRemovalRight,
+} from './data/remove-data.ts'
 export { requireBackup, runBackup, runFirstBackups } from './data/run-backup.ts'
 export { runVerification } from './data/run-verification.ts'
 export {

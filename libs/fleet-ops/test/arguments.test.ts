@@ -39,6 +39,8 @@ const valid: Readonly<Record<keyof FleetOps, Readonly<Record<string, unknown>>>>
   rebalance: { options },
   whatIf: { question: { kind: 'lose', machines: ['m1'] }, options },
   listData: { options },
+  listUnusedData: { name, options },
+  removeData: { name, options },
   backUp: { name, options },
   verifyBackup: { name, options },
   restore: { name, options },

@@ -113,6 +113,10 @@ const inputs: { readonly [Name in RouteName]: () => readonly Input[] } = {
   startTransfer: fixed({ body: { kind: 'move' } }),
   cancelTransfer: fixed(),
   startVerification: fixed(),
+  listDataCopies: fixed({ query: 'used=true' }),
+  removeDataCopies: () => [
+    { body: { machineID: 'a', copies: times(500, (at) => ({ data: `state:${at}`, path: '/a' })) } },
+  ],
   readLog: fixed({ query: 'lines=999999' }),
   exec: fixed({ query: `command=${encodeURIComponent(JSON.stringify(times(1500, () => 'a')))}` }),
   listUsage: () => [{}, { query: `machineIDs=${'a,'.repeat(4000)}` }],

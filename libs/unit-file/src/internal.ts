@@ -45,10 +45,8 @@ export { expandFleetSpecifiers } from './fleet/fleet-specifiers.ts'
 export { matchGlob } from './fleet/go-glob.ts'
 export {
   findHostPaths,
-  hostPathRecordDirectory,
   isHostPathCommand,
   renderHostPathCommand,
-  unmountedExitStatus,
 } from './fleet/host-paths.ts'
 export { installOptions, unitsListedInInstallKey } from './fleet/install-section.ts'
 export { listedUnits } from './fleet/listed-units.ts'

@@ -292,7 +292,7 @@ describe('a power cut during a restore', () => {
     const readOld = "cat /var/lib/private/counter.before-restore/stale-wal 'settings[1].ini.before-restore'"
     expect(await onHome(readOld)).toBe('stale\nred\n')
     expect(await onHome('test -p pipe; find /home /var/lib/private -name ".fleet-restore-*"')).toBe('')
-    await untilListed('set the earlier data aside')
+    await untilListed('before a restore')
   })
 })
 

@@ -125,7 +125,7 @@ it('every acknowledged row survives a move with data', async () => {
   await Promise.all([sh(block('db:move')), sh('fleetctl move --yes ledger node3 --with-data')])
   expect(await both(homeOf)).toEqual(['m3', 'm3'])
   await both(expectEveryRow)
-  expect(await sh('fleetctl data list 2>&1')).toMatch(/db\.service: a copy was left behind on .*node2/)
+  expect(await sh('fleetctl data list 2>&1')).toMatch(/store\/: no unit uses \S+ on .*node2/)
 })
 
 it('every acknowledged row survives a drain, which keeps the copies that the machine had', async () => {
@@ -184,7 +184,7 @@ it('after the loss of the machine, one command restores the database, and the ol
   expect(
     await sh("systemctl list-units --all --no-legend 'db.*' 'journal.*' 'fleet-backup-*'; ls /var/lib/store", 'm2'),
   ).toBe('15\n')
-  expect(await sh('fleetctl data list 2>&1')).toMatch(/db\.service: a copy was left behind on .*node2/)
+  expect(await sh('fleetctl data list 2>&1')).toMatch(/store\/: no unit uses \S+ on .*node2/)
   await sh('fleetctl destroy --yes --have-backup-password books/')
 })
 

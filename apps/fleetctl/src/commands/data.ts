@@ -1,4 +1,5 @@
 /** `fleetctl data`: the data of units, their backups, and restores. Not in the original. */
+
 import {
   booleanFlag,
   type CommandGroup,
@@ -9,34 +10,42 @@ import {
   startProgress,
   stringFlag,
 } from '@cluster/cli'
-import type { FleetBackup } from '@cluster/fleet-api'
+import type { FleetBackup, FleetDataCopy } from '@cluster/fleet-api'
 import {
   backupProgressText,
   type DataEntry,
-  describeCopy,
+  describeRemovalOf,
+  describeStoredCopy,
   describeTransfer,
   describeVerification,
   findActiveTransfer,
   findBackupFailure,
   findFailedRestore,
+  findMachine,
   findOnlyMachine,
+  findUnusedCopies,
   formatAge,
   formatBytes,
   formatUtcMinute,
+  isRemovable,
   joinTruncated,
   listData,
   machineLabel,
   readKnownMachines,
   readMirror,
+  removeCopies,
   renderBackupOutcome,
   renderVerificationOutcome,
   requireBackup,
   requireNames,
+  resolveNames,
   runBackup,
   runOperation,
   runVerification,
+  shellQuoted,
   shortSnapshotId,
   verifiedAgeMsOf,
+  withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
@@ -53,6 +62,8 @@ import {
 } from '../print/messages.ts'
 import { renderOutline } from '../print/outline.ts'
 import { printAbortedWait } from '../print/progress.ts'
+import { requireMachine } from '../shared/machine-arguments.ts'
+import { printRemoval } from '../shared/remove-data.ts'
 import { askAboutTransfer, transferData } from '../shared/transfers.ts'
 
 const ofOneUnit = { completionsFrom: unitCompletionArgs, quadlet: 'inspect' } as const
@@ -69,7 +80,9 @@ const list = defineFleetSubcommand('data', {
   flags: { snapshots: booleanFlag({ help: 'List the snapshots, as of the last good backup' }), ...tableFlags },
   ...ofOneUnit,
   run: async (context, { args, flags }) => {
-    const [cluster, { units }] = await Promise.all([readMirror(context), requireNames(context, args)])
+    const [cluster, copies] = await Promise.all([readMirror(context), flags.snapshots ? [] : listCopies(context, args)])
+    // The name of a destroyed unit or application is known by its data.
+    const { units } = await (copies.length === 0 ? requireNames : resolveNames)(context, args)
     const { nowMs } = cluster
     const isAsked = (names: readonly string[]) => args.length === 0 || units.some(({ name }) => names.includes(name))
     const backups = (cluster.homes.backups ?? []).filter((backup) => isAsked(backup.units))
@@ -82,13 +95,20 @@ const list = defineFleetSubcommand('data', {
       ...backupCells(entry, nowMs),
       verifiedCell(entry, nowMs),
     ])
-    const json = entries.map(({ machine = null, application = null, backup = null, ...entry }) => ({
-      ...entry,
-      ...{ machine, application, backup },
-    }))
+    const json = [
+      ...entries.map(({ machine = null, application = null, backup = null, ...entry }) => ({
+        ...entry,
+        ...{ machine, application, backup, copy: null },
+      })),
+      ...copies.map(({ data: name, machineId: machine, application = null, kind, path, bytes = null, unit }) => ({
+        ...{ name, machine, application, units: [], backup: null, isExcluded: false },
+        copy: { kind, path, bytes, unit },
+      })),
+    ]
     printList(context, flags, { heading: ['DATA', 'MACHINE', 'UNITS', 'BACKUP', 'SIZE', 'VERIFIED'], rows, json })
-    const notes = flags.output === 'json' ? [] : backups.flatMap((backup) => notesOf(backup, nowMs))
+    const notes = flags.output === 'json' ? [] : [...backups.flatMap(notesOf), ...copies.map(noteOfCopy)]
     printStderr(context, ...notes.flatMap((note) => renderOutline([note], cluster.knownMachines)))
+    printHint(context, copies[0] && `To delete unused copies: fleetctl data remove ${shellQuoted(copies[0].unit)}`)
     const isExposed = entries.some(({ backup }) => backup === undefined)
     printHint(context, isExposed ? 'To back data up, add Backup=daily to [X-Fleet] of its unit, and apply' : undefined)
     return exitCodes.done
@@ -102,14 +122,27 @@ function backupCells({ backup, isExcluded }: DataEntry, nowMs: number): readonly
   return [`${formatAge(nowMs - atMs)} ago`, bytes === undefined ? '-' : formatBytes(bytes)]
 }
 
+/** The unused copies of these names, or all. */
+async function listCopies(
+  { fleet, signal }: FleetContext,
+  names: readonly string[],
+): Promise<readonly FleetDataCopy[]> {
+  const all: FleetDataCopy[] = []
+  for (const of of names.length === 0 ? [undefined] : names) all.push(...(await fleet.listDataCopies({ of }, signal)))
+  return [...new Map(all.map((copy) => [`${copy.machineId} ${copy.path}`, copy])).values()]
+}
+
+const noteOfCopy = (copy: FleetDataCopy): string =>
+  `${copy.application === undefined ? '' : `${copy.application}/: `}no unit uses ${describeStoredCopy(copy)}`
+
 function verifiedCell({ backup, isExcluded }: DataEntry, nowMs: number): string {
   if (backup?.latest === undefined || isExcluded) return '-'
   const ageMs = verifiedAgeMsOf(backup, nowMs)
   return ageMs === undefined ? 'unverified' : `${formatAge(ageMs)} ago`
 }
 
-function notesOf(backup: FleetBackup, nowMs: number): readonly string[] {
-  const { unit, copies } = backup
+function notesOf(backup: FleetBackup): readonly string[] {
+  const { unit } = backup
   const [failure, only, verification] = [
     findBackupFailure(backup),
     findOnlyMachine(backup),
@@ -121,7 +154,9 @@ function notesOf(backup: FleetBackup, nowMs: number): readonly string[] {
     ...(only ? [`its backups are only on ${only}, the machine that has its data`] : []),
     ...(verification ? [verification] : []),
     ...(transfer ? [describeTransfer(transfer)] : []),
-    ...copies.map((copy) => describeCopy(copy, nowMs)),
+    ...backup.copies.flatMap(({ machine, hasDiverged }) =>
+      hasDiverged ? `the copy on ${machine} may have writes that the home lacks` : [],
+    ),
   ].map((note) => `${unit}: ${note}`)
 }
 
@@ -306,11 +341,46 @@ const cancel = defineFleetSubcommand('data', {
   },
 })
 
+const remove = defineFleetSubcommand('data', {
+  name: 'remove',
+  summary: 'Delete copies of data that no unit uses',
+  usage: 'APPLICATION/ | UNIT | DATA [MACHINE]',
+  description:
+    'Shows their machines, paths and sizes, and asks. These are copies on former homes, what a restore has set aside,\n' +
+    'and the data of destroyed units. Each machine checks again that no unit uses them. Snapshots stay.\n' +
+    'Exits with 1 if a copy stays.',
+  examples: [
+    { line: 'fleetctl data remove db m1', about: 'The copy that a move has left on m1' },
+    { line: 'fleetctl data remove shop/', about: 'All unused copies of an application, also a destroyed one' },
+  ],
+  flags: { ...confirmationFlags, output: textOrJsonFlag },
+  argsMax: 2,
+  ...ofOneUnit,
+  run: async (context, { args: [name, machine], flags }) => {
+    if (name === undefined) return printUsage(context, 'Name a unit or an application', 'data remove db.service m1')
+    const machines = await readKnownMachines(context)
+    const machineId = machine === undefined ? undefined : requireMachine(machine, machines, findMachine).id
+    const copies = await findUnusedCopies(context, name, machineId)
+    if (copies.length === 0 && !name.includes(':')) await requireNames(context, [name])
+    const ended = await confirm(context, flags, {
+      effects: describeRemovalOf(copies).map((line) => withMachineLabels(line, machines)),
+      question: 'Delete them?',
+      isHarmless: !copies.some(isRemovable),
+      json: { copies },
+    })
+    if (ended !== undefined) return ended
+    const removal = await removeCopies(context, copies)
+    if (flags.output === 'json') printJson(context.io, removal)
+    else if (copies.length === 0) return printDone(context, `${name} has no unused copy`)
+    return printRemoval(context, removal, machines, flags.output)
+  },
+})
+
 export const command: CommandGroup<CommandContext> = {
   examples: [
     { line: 'fleetctl data list', about: 'Where is the data, and how old are its backups?' },
     { line: 'fleetctl data restore db', about: 'Bring a unit with Backup= back from its last backup' },
     { line: 'fleetctl move db m3 --with-data', about: 'Move it without losing anything' },
   ],
-  subcommands: [list, backup, verify, restore, cancel],
+  subcommands: [list, backup, verify, restore, cancel, remove],
 }

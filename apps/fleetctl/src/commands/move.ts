@@ -45,7 +45,7 @@ const moveFlags = {
     help: 'Do not wait for other instances of its group that are unavailable, nor for a running job; leave a silent machine that answers',
   }),
   full: fullIdsFlag,
-  leaveData: booleanFlag({ help: 'Move it even though its data stays behind; a sticky unit gets a new home' }),
+  leaveData: booleanFlag({ help: 'Go on without its data: a sticky unit gets a new home, or starts empty at its own' }),
   output: textOrJsonFlag,
   timeout: timeoutFlag(300),
   withData: booleanFlag({ help: 'Take its data along, through its backup; no --timeout unless you give one' }),
@@ -99,6 +99,13 @@ async function previewMove({ context, flags, snapshot, name }: Move, to: string 
   if (plan === 'no-such-unit') throw refusal(`Unit ${name} does not exist.`)
   const label = (id: string | undefined) =>
     id === undefined ? 'any machine' : machineLabel(id, snapshot.knownMachines, flags)
+  if (plan.startsEmpty) {
+    const effects = [
+      `${name} and its companions start on ${label(plan.to)} without the data that is missing there`,
+      'with Backup=, the next backup then saves what they have, and becomes the newest',
+    ]
+    return { effects, question: `Start ${name} empty?`, json: { unit: name, machine: plan.to ?? null } }
+  }
   const stays = plan.from === plan.to
   const effect = stays
     ? `stays on ${label(plan.to)}`
@@ -148,7 +155,7 @@ function report(move: Move, result: Exclude<MoveResult, { kind: 'no-such-unit' }
   const { context, flags, snapshot, name } = move
   const cell = (id: string): string => machineLabel(id, snapshot.knownMachines, flags)
   const machine = 'machine' in result ? result.machine : undefined
-  const failed = result.kind === 'moved' ? result.failed : []
+  const failed = 'failed' in result ? result.failed : []
   // Scripts rely on the keys of this JSON output.
   if (flags.output === 'json')
     printJson(context.io, { unit: name, outcome: result.kind, machine: machine ?? null, failed: failuresJson(failed) })
@@ -158,6 +165,9 @@ function report(move: Move, result: Exclude<MoveResult, { kind: 'no-such-unit' }
       return done(
         `Unit ${name} is on ${cell(result.machine)} already${flags.leaveData ? '; its data is the copy there' : ''}`,
       )
+    case 'started-empty':
+      if (failed.length === 0) return done(`Unit ${name} no longer waits for its data on ${cell(result.machine)}`)
+      return printErrorLines(context, ...renderFailureReasons(`${name} does not run`, failed, { cell }))
     case 'new-home':
       return done(
         machine === undefined ? `Unit ${name} has no home now` : `Unit ${name} will start on ${cell(machine)}`,

@@ -4,6 +4,7 @@ import type { ApplicationStatus } from '@cluster/fleet-api'
 import { assert } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { requireSaved } from '../data/outcome-errors.ts'
+import { findApplicationCopies, removeCopies, requireRemovalRight, requireRemoved } from '../data/remove-data.ts'
 import { runFirstBackups } from '../data/run-backup.ts'
 import type { ApplicationGoal } from '../effects/rollout.ts'
 import { FleetOpsError, stateError } from '../errors.ts'
@@ -71,10 +72,17 @@ export function createApplicationMethods(base: FilesContext) {
       const plan = await requireFound(context, application, request)
       return await follow(context, application, { kind: 'scale', plan }, wait)
     },
-    async destroy(typed, { signal, ...options } = {}) {
+    async destroy(typed, { signal, removesData, ...options } = {}) {
       const context = { ...base, signal }
       const resolved = await resolveName(context, typed, { includesTemplates: true, includesUnreadable: true })
+      if (removesData && resolved.kind !== 'application')
+        throw new FleetOpsError('fleet-ops/invalid-argument', 'removesData needs an application, such as "shop/"', {
+          hint: 'destroy the unit, and then call removeData',
+        })
+      if (removesData) await requireRemovalRight(context, await findApplicationCopies(context, resolved.name, []))
       await (resolved.kind === 'application' ? destroyApplication : destroyUnits)(context, resolved, options)
+      if (removesData)
+        requireRemoved(await removeCopies(context, await findApplicationCopies(context, resolved.name, [])))
     },
     listApplications: async ({ signal } = {}) => (await fleet.listApplications(signal)).map(toApplication),
     async getApplication(typed, { signal } = {}) {

@@ -145,15 +145,6 @@ export function describeBackup(backup: FleetBackup, nowMs: number): string {
   return `${backup.unit}: ${describeNewestCopy(backup, nowMs)}${transfer ? `; ${describeTransfer(transfer)}` : ''}`
 }
 
-/** Where a copy is that no unit uses. */
-export const describeCopy = (
-  { kind, machine, paths = [], atMs, hasDiverged }: FleetBackup['copies'][number],
-  nowMs: number,
-) =>
-  kind === 'left-behind'
-    ? `a copy was left behind on ${machine}, ${formatAge(nowMs - atMs)} ago${hasDiverged ? '; it may have writes that the home lacks' : ''}`
-    : `a restore has set the earlier data aside on ${machine}, ${formatAge(nowMs - atMs)} ago: ${paths.join(', ')}`
-
 /** The progress of `runBackup`, before each pause. `isEarlierRun`: a run that began before the call has to end first. */
 export type BackupEvent = { readonly kind: 'backing-up'; readonly unit: string; readonly isEarlierRun: boolean }
 

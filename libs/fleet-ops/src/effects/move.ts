@@ -1,6 +1,6 @@
 /** Decides whether a requested move is done. */
 
-import type { RouteResponseBody, Routes } from '@cluster/fleet-api'
+import { type RouteResponseBody, type Routes, unitStatusOf } from '@cluster/fleet-api'
 import { stepWaitsOf, unitsInMoveSteps } from '../cluster/step-progress.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
 import { createArrivalCheck, type DrainArrivals } from './arrivals.ts'
@@ -15,6 +15,8 @@ export type MoveResult =
   | { readonly kind: 'dropped' }
   /** `machine`: where the unit is, if it has moved. */
   | { readonly kind: 'timeout'; readonly machine: string | undefined; readonly waitsFor: readonly string[] }
+  /** The unit has stayed on `machine`, which had refused to start it without its data. It runs if `failed` is empty. */
+  | ({ readonly kind: 'started-empty'; readonly machine: string } & Pick<DrainArrivals, 'failed'>)
   /** The move has succeeded if `failed` is empty. */
   | ({ readonly kind: 'moved'; readonly machine: string } & Pick<DrainArrivals, 'failed'>)
 
@@ -28,7 +30,12 @@ export const isMoveUnderWay = ({ steps }: ClusterMirror, name: string): boolean 
   steps.requests.some(({ kind, unit }) => kind === 'move' && unit === name) || unitsInMoveSteps(steps).includes(name)
 
 /** Returns the function that judges a move in each mirror. Its result is `timeout` while the move goes on. */
-export function createMoveCheck(before: ClusterMirror, name: string, { from = '', to, companions }: MoveReply) {
+export function createMoveCheck(
+  before: ClusterMirror,
+  name: string,
+  { from = '', to, companions, startsEmpty }: MoveReply,
+) {
+  if (startsEmpty) return createEmptyStartCheck(before, name, from)
   const checkArrivals = createArrivalCheck(before, new Set([from]))
   const units = [name, ...companions]
   const isInactive = (cluster: ClusterMirror): boolean =>
@@ -51,5 +58,23 @@ export function createMoveCheck(before: ClusterMirror, name: string, { from = ''
     const { starting, failed } = checkArrivals(now, awaited, elapsedMs)
     const isOver = failed.length > 0 || (starting.length === 0 && !isUnderWay)
     return isOver ? { kind: 'moved', machine, failed } : { kind: 'timeout', machine, waitsFor: [] }
+  }
+}
+
+/** The API has requested a restart of the refused units, and its step lasts until they are ready. */
+function createEmptyStartCheck(before: ClusterMirror, name: string, machine: string) {
+  let idleSinceMs: number | undefined
+  return (now: ClusterMirror, elapsedMs: number): MoveResult => {
+    const isRequested = now.steps.requests.some(({ unit, failure }) => unit === name && failure === undefined)
+    const isUnderWay =
+      now === before || isRequested || now.steps.groups.some(({ steps }) => steps.some(({ unit }) => unit === name))
+    const failed = now.states.filter(
+      (state) => state.name === name && state.machineId === machine && unitStatusOf({ state }).kind === 'failed',
+    )
+    idleSinceMs = isUnderWay ? undefined : (idleSinceMs ?? elapsedMs)
+    // The agent takes a moment to withdraw the refusal of a unit that is not restarted, such as the job of a timer.
+    const isOver = idleSinceMs !== undefined && (failed.length === 0 || elapsedMs - idleSinceMs >= droppedAfterMs)
+    if (isOver) return { kind: 'started-empty', machine, failed }
+    return { kind: 'timeout', machine: undefined, waitsFor: stepWaitsOf(now.steps, [name]) }
   }
 }

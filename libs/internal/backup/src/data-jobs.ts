@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, rmSync } from 'node:fs'
 import { createKeyedSerialQueue, messageOf, tryOrUndefined } from '@cluster/prelude'
-import type { BackupOrders, BackupResult, DataTask, DataTaskResult } from '@cluster/rollout'
+import type { BackupOrders, BackupResult, CopyTask, DataTask, DataTaskResult } from '@cluster/rollout'
 import * as v from 'valibot'
 import { runCommand } from './adapters/command.ts'
 import { jobFiles, readJson, shortNameOf, writeJson } from './job-files.ts'
@@ -42,6 +42,16 @@ export function createDataJobs(program: readonly string[], root = '') {
     },
     isPauseWanted: async (job: string): Promise<boolean> => readLivingRun(job)?.wantsPause === true,
     hasPauseBegun: async (job: string): Promise<boolean> => readLivingRun(job)?.hasPauseBegun === true,
+    async runCopyTask(task: CopyTask, signal: AbortSignal): Promise<unknown> {
+      const { stdout, stderr } = await runProgram(
+        ['--description=Copies of data'],
+        [...program, 'copies'],
+        task,
+        signal,
+      )
+      if (stdout === '') throw new Error(`fleet-data has ended without a result: ${stderr.trim().slice(-500)}`)
+      return JSON.parse(stdout)
+    },
     run: (job: string, task: DataTask, signal: AbortSignal): Promise<unknown> =>
       enqueue(job, () => runTask(program, job, task, signal)),
   }
@@ -64,17 +74,15 @@ async function runTask(program: readonly string[], job: string, task: DataTask, 
     `--description=${isVerification ? 'Verification of the backup' : 'Transfer of the data'} of ${task.set.unit}`,
     ...['KillMode=mixed', ...(isVerification ? verificationProperties : [])].map((each) => `--property=${each}`),
   ]
-  const child = spawn('systemd-run', [
-    '--quiet',
-    '--collect',
-    '--wait',
-    '--pipe',
-    ...options,
-    '--',
-    ...program,
-    'task',
-    job,
-  ])
+  const output = await runProgram(options, [...program, 'task', job], task, signal)
+  const text = `fleet-data has ended without a result: ${output.stderr.trim().slice(-500) || 'it was killed'}`
+  const failed: DataTaskResult = { failure: { kind: 'failed', text, hint: 'run the command again' } }
+  return tryOrUndefined((): unknown => JSON.parse(output.stdout)) ?? failed
+}
+
+/** Runs `fleet-data` as a transient unit, with the task as the first line of its input. */
+async function runProgram(options: readonly string[], argv: readonly string[], task: unknown, signal: AbortSignal) {
+  const child = spawn('systemd-run', ['--quiet', '--collect', '--wait', '--pipe', ...options, '--', ...argv])
   const output = { stdout: '', stderr: '' }
   for (const name of ['stdout', 'stderr'] as const)
     child[name].setEncoding('utf8').on('data', (text: string) => (output[name] = (output[name] + text).slice(-500_000)))
@@ -87,7 +95,5 @@ async function runTask(program: readonly string[], job: string, task: DataTask, 
   })
   signal.removeEventListener('abort', stop)
   signal.throwIfAborted()
-  const text = `fleet-data has ended without a result: ${output.stderr.trim().slice(-500) || 'it was killed'}`
-  const failed: DataTaskResult = { failure: { kind: 'failed', text, hint: 'run the command again' } }
-  return tryOrUndefined((): unknown => JSON.parse(output.stdout)) ?? failed
+  return output
 }

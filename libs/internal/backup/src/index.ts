@@ -7,6 +7,7 @@
 export { machinePorts } from './adapters/machine.ts'
 export { runResticForOperator } from './adapters/restic.ts'
 export { runBackup } from './backup-run.ts'
+export { runCopyTask } from './copies.ts'
 export { createDataJobs } from './data-jobs.ts'
 export { failureOf } from './failure.ts'
 export { runTask } from './task-run.ts'

@@ -146,6 +146,8 @@ export type Volumes = {
   readonly inspect: (volume: VolumePlace, signal: AbortSignal) => Promise<VolumeStorage | undefined>
   /** @param command the unit's own command line that creates the volume, so that it has its options */
   readonly create: (volume: VolumePlace, command: readonly string[] | undefined, signal: AbortSignal) => Promise<void>
+  /** Deletes a volume with its files. Throws while a container has it. */
+  readonly remove: (volume: VolumePlace, signal: AbortSignal) => Promise<void>
 }
 
 /** The machine's file systems. Files themselves are read and written directly, also in tests. */

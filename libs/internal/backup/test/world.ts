@@ -79,7 +79,14 @@ export function createWorld(changes: Partial<BackupSet> = {}) {
     const ports: DataPorts = {
       repository: repository.port,
       units: units.port,
-      volumes: { inspect: async ({ name }) => volumes.get(name), create: async ({ name }) => void addVolume(name) },
+      volumes: {
+        inspect: async ({ name }) => volumes.get(name),
+        create: async ({ name }) => void addVolume(name),
+        async remove({ name }) {
+          rmSync(path(`/var/lib/docker/volumes/${name}`), { recursive: true })
+          volumes.delete(name)
+        },
+      },
       host: {
         ...{ root, mounts: () => disk.mounts, freeBytes: () => disk.freeBytes, flush: async () => undefined },
         totalBytes: () => 2 ** 40,

@@ -22,6 +22,7 @@ export { type ConnectWithFailoverOptions, connectWithFailover } from './connect-
 export { consolePath } from './console/headers.ts'
 export { type ConsoleServer, type ConsoleServerOptions, openConsoleServer } from './console/server.ts'
 export { type ConsoleFile, type ConsoleSite, withConsole } from './console/site.ts'
+export type { FleetDataCopy } from './copy-routes.ts'
 export {
   addressLabel,
   defaultConfigFile,

@@ -3,9 +3,11 @@
  * document are derived from this table. A route's key is the name of its client method and of its handler in
  * `@cluster/fleet`. A 405 reply lists the methods of a path in the order of this table (docs/rules/fleet.md §8).
  */
+
 import * as v from 'valibot'
 import { adminRoutes } from './admin-routes.ts'
 import { applicationRoutes } from './application-routes.ts'
+import { copyRoutes } from './copy-routes.ts'
 import { dataRoutes } from './data-routes.ts'
 import { eventList, eventQuery } from './event-log-schema.ts'
 import { execRoutes } from './exec-routes.ts'
@@ -304,6 +306,7 @@ export const routes = {
   ...applicationRoutes,
   ...rebalanceRoutes,
   ...dataRoutes,
+  ...copyRoutes,
   ...logRoutes,
   ...execRoutes,
   ...usageRoutes,

@@ -468,6 +468,10 @@ export const stepRequestResult = wireObject({
     'move: where it would go now; absent if a destroyed unit has only lost its home',
     optionalString,
   ),
+  startsEmpty: withOpenApiDescription(
+    'move with leavesData, to the machine that has refused the unit without its data: it starts there nevertheless',
+    v.optional(v.literal(true)),
+  ),
 })
 
 export const updateFailure = v.optional(

@@ -51,6 +51,7 @@ export const reasonMeanings: Readonly<Record<UnitFailureKind, ReasonMeaning>> = 
   fenced: failure,
   condition: cleanEnd,
   assertion: failure,
+  'data-missing': failure,
   dependency: failure,
   'missing-dependency': failure,
   'missing-trigger': failure,

@@ -12,6 +12,7 @@ import { defaultBrakePolicy } from '@cluster/scheduler/internal'
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import { type CheckpointStorage, createMemoryCheckpointStorage, openCheckpointer } from './agent/checkpoint.ts'
 import { agentControllers } from './agent/controllers.ts'
+import { createDataInventory } from './agent/data-inventory.ts'
 import type { DataJobs } from './agent/data-jobs-port.ts'
 import type { FileSetStorage } from './agent/file-sets.ts'
 import { createFleetLockHandler } from './agent/fleet-lock.ts'
@@ -197,10 +198,12 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const base = await createContext(options, () => machine)
   const readLog = options.readLog && withMaskedMessages(options.readLog, base.secretSets)
   const { streamPorts, memberDialer: dialer } = options
-  const serve = streamPorts && createStreamServer(streamPorts, base.secretSets, base.clock)
+  const inventory = createDataInventory(base)
+  const serve = streamPorts && createStreamServer({ ...streamPorts, inventory }, base.secretSets, base.clock)
   const streams = createStreamHub({ machine: machine.id, serveHere: serve, clock: base.clock })
   const context = {
     ...base,
+    inventory,
     logs: readLog && createRemoteLogs(base, readLog),
     streams,
     probeMachines: createPathProber(streams, base.clock),

@@ -4,7 +4,7 @@
  */
 import { agentUnitReportSchema } from '@cluster/fleet-api'
 import type { NameRecord } from '@cluster/rollout'
-import { dataReportSchema } from '@cluster/rollout'
+import { dataInventorySchema, dataReportSchema } from '@cluster/rollout'
 import { createPlanner, defaultPolicy, explain } from '@cluster/scheduler'
 import { runSync } from '@cluster/scheduler/internal'
 import { describe, expect, it } from 'vitest'
@@ -92,6 +92,14 @@ const claims: Readonly<Record<string, Classes & { readonly schema?: unknown; rea
     shown: `${below('run.snapshots', 'id atMs bytes')} ${below('run.failure task.result.failure verification.result.failure', 'kind text hint')}
       ${below('verification.result', 'skipped setAside stripped snapshot.atMs snapshot.bytes')} ${below('run.repository', 'isLocal addresses')}
       run.skipped task.result.skipped task.result.setAside task.result.stripped`,
+  },
+  'FLEET/data-inventories/ID': {
+    schema: dataInventorySchema,
+    valid: { entries: [] },
+    own: below(
+      'entries',
+      `path unit application hadFiles isForeign hasSetAside ${below('place', 'kind name engine client path')}`,
+    ),
   },
   'FLEET/claims/*/ID': {},
   'FLEET/cordon/ID': { schema: cordonSchema, own: 'drain isForced', shown: 'by atMs' },

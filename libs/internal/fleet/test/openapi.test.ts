@@ -111,6 +111,8 @@ const requests: readonly Ask[] = [
   ['PUT', '/fleet/v1/units/{name}/transfer', 'a.service', { kind: 'move' }],
   ['PUT', '/fleet/v1/units/{name}/verification', 'a.service'],
   ['DELETE', '/fleet/v1/units/{name}/transfer', 'a.service'],
+  ['GET', '/fleet/v1/data/copies'],
+  ['POST', '/fleet/v1/data/removals', '', { machineID: 'abc', copies: [] }],
   ['GET', '/fleet/v1/steps'],
   ['GET', '/fleet/v1/homes'],
   ['GET', '/fleet/v1/names'],

@@ -103,6 +103,16 @@ export {
   taskResultSchema,
 } from './data/data-job.ts'
 export {
+  type CopyResult,
+  type CopyTask,
+  copyResultSchema,
+  type DataInventory,
+  dataInventorySchema,
+  type InventoryEntry,
+  placesInUseSchema,
+  type StoredCopy,
+} from './data/inventory.ts'
+export {
   type BackupObservation,
   hasWayBack,
   isUntouched,

@@ -32,6 +32,7 @@ import {
 } from '@cluster/unit-manager'
 import { createAnonymousVolumeFinder } from './anonymous-volumes.ts'
 import { noSuchUnitErrorName } from './bus-errors.ts'
+import { createDataGuards } from './data-guards.ts'
 import { createExecProber } from './exec-probes.ts'
 import { createFencingGuards } from './fencing.ts'
 import { isImplicitSlice } from './host-unit-files.ts'
@@ -93,6 +94,7 @@ export async function openDbusUnitManager({
   const directory = await openUnitDirectory(unitsDirectory, log)
   const isConfined = (name: string): boolean => hasConfiningFile(name, [unitsDirectory, ...systemd.folders()])
   const guards = createFencingGuards(resolve(unitsDirectory, '..', 'permits'), clock, isConfined)
+  const dataGuards = createDataGuards(resolve(unitsDirectory, '..', 'guards'))
   const found = await directory.list()
   for (const { name, atMostOne } of found) guards.define(name, atMostOne)
   const hub = createUnitChangeEmitter()
@@ -105,6 +107,9 @@ export async function openDbusUnitManager({
     onSignal(signal) {
       watch.onSignal(signal)
       reloadJobs.onSignal(signal)
+      // A start that a guard refuses changes no state of its unit.
+      const guarded = signal.member === 'JobRemoved' ? dataGuards.guardedBy(String(signal.body[2])) : undefined
+      if (guarded !== undefined) hub.announce([guarded])
     },
     onReloaded: () =>
       void watch
@@ -132,6 +137,7 @@ export async function openDbusUnitManager({
     systemd,
     watch,
     guards,
+    dataGuards,
     hub,
     requireFree,
     isConfined,
@@ -158,10 +164,17 @@ export async function openDbusUnitManager({
     const states = new Map(
       files.map(({ name, hash, problem, serving }) => {
         const seen = watch.runtimeOf(name) ?? inactiveUnitState
-        const atMostOne = guards.stateOf(name)
+        const [atMostOne, missingData] = [guards.stateOf(name), dataGuards.missingOf(name)]
         return [
           name,
-          { ...seen, ...serving, hash, ...(atMostOne && { atMostOne }), ...(problem !== undefined && { problem }) },
+          {
+            ...seen,
+            ...serving,
+            hash,
+            ...(atMostOne && { atMostOne }),
+            ...(missingData && { missingData }),
+            ...(problem !== undefined && { problem }),
+          },
         ]
       }),
     )
@@ -232,15 +245,25 @@ export async function openDbusUnitManager({
     const failure = record && (await runAsTransientUnit(['/bin/sh', '-c', record]))
     if (failure) log.warn('a container with a restart policy cannot be recorded', { unit: name, failure })
     guards.clear(name)
+    dataGuards.clear(name)
     await queue(name, verb)
   }
 
   async function stop(name: string): Promise<void> {
+    dataGuards.clear(name)
     if ((await isLoaded(name)) && (await isOurs(name))) await queue(name, 'stop')
   }
 
   await systemd.open()
   return {
+    dataGuard: {
+      inspect: dataGuards.port.inspect,
+      expect(name, expected) {
+        const before = JSON.stringify(dataGuards.missingOf(name))
+        dataGuards.port.expect(name, expected)
+        if (JSON.stringify(dataGuards.missingOf(name)) !== before) hub.announce([name])
+      },
+    },
     list,
     load,
     read: directory.read,

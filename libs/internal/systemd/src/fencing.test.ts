@@ -1,4 +1,5 @@
 /** The guard of `AtMostOne=true`: the commands of its real unit file, with a systemctl, a docker and a sleep that only log. */
+
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,6 +8,7 @@ import { silentLogger } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { createUnitChangeEmitter, openUnitDirectory } from '@cluster/unit-manager'
 import { expect, it, onTestFinished } from 'vitest'
+import { createDataGuards } from './data-guards.ts'
 import { createFencingGuards, withFencingGuard } from './fencing.ts'
 import { createUnitInstaller } from './unit-installer.ts'
 import { createUnitWatch } from './unit-watch.ts'
@@ -38,6 +40,7 @@ async function loadUnit(lines = '') {
   const installer = createUnitInstaller({
     directory,
     guards,
+    dataGuards: createDataGuards(folder),
     systemd: { connection, call: nothing, open: nothing, close: nothing, isUp: () => true, folders: () => [] },
     watch: createUnitWatch({ connection, ownerOf: nothing, announce: nothing, onFailure: nothing }),
     hub: createUnitChangeEmitter(),

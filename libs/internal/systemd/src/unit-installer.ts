@@ -4,11 +4,19 @@ import type { Logger } from '@cluster/prelude'
 import {
   installOptions,
   readAtMostOneFromText,
+  readOptionsOrEmpty,
   renderOptions,
   unitsListedInInstallKey,
 } from '@cluster/unit-file/internal'
 import type { UnitDirectory } from '@cluster/unit-manager'
-import { type LoadableUnit, SystemdError, type UnitChangeEmitter, unitNameTakenError } from '@cluster/unit-manager'
+import {
+  dataGuardUnitOf,
+  type LoadableUnit,
+  SystemdError,
+  type UnitChangeEmitter,
+  unitNameTakenError,
+} from '@cluster/unit-manager'
+import { type DataGuards, withDataGuard } from './data-guards.ts'
 import { type FencingGuards, withFencingGuard } from './fencing.ts'
 import type { UnitNameConflictChecker } from './name-conflicts.ts'
 import { createImagePuller } from './pull-images.ts'
@@ -21,6 +29,7 @@ export type UnitInstallerOptions = {
   readonly systemd: SystemdClient
   readonly watch: UnitWatch
   readonly guards: FencingGuards
+  readonly dataGuards: DataGuards
   readonly hub: UnitChangeEmitter
   readonly requireFree: UnitNameConflictChecker['requireFree']
   readonly isConfined: (name: string) => boolean
@@ -31,7 +40,7 @@ export type UnitInstallerOptions = {
 }
 
 export function createUnitInstaller(options: UnitInstallerOptions) {
-  const { directory, systemd, watch, guards, hub, requireFree, callTimeoutMs, log } = options
+  const { directory, systemd, watch, guards, dataGuards, hub, requireFree, callTimeoutMs, log } = options
   const { call, connection } = systemd
   const pullImages = createImagePuller(log, options.isConfined)
   /** Units that were written by `load` and have not been through a `reload` yet. */
@@ -70,8 +79,9 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
   }
 
   /** Writes a unit file. With `AtMostOne=true`, it gets `BindsTo=` on the service that enforces its deadline. */
-  async function write(name: string, text: string): Promise<void> {
-    const rules = readAtMostOneFromText(name, text)
+  async function write(name: string, given: string): Promise<void> {
+    const text = await guardData(name, given)
+    const rules = readAtMostOneFromText(name, given)
     if (rules !== undefined) {
       const template = guards.install()
       await enable(template.name, template.path, '')
@@ -81,6 +91,15 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
     if (rules === undefined) await directory.write(name, text)
     else await directory.write(name, withFencingGuard(name, text), guards.markOf(name))
     guards.define(name, rules)
+  }
+
+  /** Links the guard of a service with data, and gives the text that depends on it. */
+  async function guardData(name: string, text: string): Promise<string> {
+    const guard = dataGuards.install(name, readOptionsOrEmpty(text))
+    if (guard === undefined) return text
+    if (await isKnown(guard.name)) isStale = true
+    await enable(guard.name, guard.path, '')
+    return withDataGuard(name, text)
   }
 
   /** Whether systemd has the unit in memory, even if only as another unit's dependency. */
@@ -126,6 +145,8 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
       })
       await directory.remove(name)
       guards.define(name, undefined)
+      if (dataGuards.has(name)) await disable(dataGuardUnitOf(name))
+      dataGuards.remove(name)
       unread.delete(name)
       await watch.remove(name)
       hub.announce([name])

@@ -19,7 +19,7 @@ const optionsOf = (value: string) => readOptionsOrEmpty(`[X-Fleet]\nCreateHostPa
 
 function start(...names: string[]) {
   const command = renderHostPathCommand(optionsOf(names.map((name) => `"${root}/${name}"`).join(' '))) ?? ''
-  const line = command.slice(1).replaceAll('$$', '$').replace('/var/lib/fleet/host-paths', `${root}/records`)
+  const line = command.slice(1).replaceAll('$$', '$')
   return spawnSync('sh', ['-c', line], { encoding: 'utf8' })
 }
 
@@ -35,19 +35,6 @@ it('creates a missing path, also after it was deleted, and leaves a file alone',
   expect(start('file', 'new/my films').status).toBe(0)
   expect([existsSync(`${root}/new/my films/.`), readFileSync(`${root}/file`, 'utf8')]).toEqual([true, 'kept'])
   expect(start('file/below').status).toBe(1)
-})
-
-it.each([
-  ['missing', 72],
-  ['empty', 72],
-  ['file', 0],
-])('ends for the path "%s", whose earlier file system is not mounted, with %i', (name, status) => {
-  const record = `${root}/records${root}/${name}`
-  mkdirSync(record, { recursive: true })
-  writeFileSync(`${record}/.mount`, `${root}\n`)
-  expect([start(name).status, existsSync(`${root}/missing`)]).toEqual([status, false])
-  rmSync(`${record}/.mount`)
-  expect(start(name).status).toBe(0)
 })
 
 it('tells missing, empty and other paths apart', async () => {

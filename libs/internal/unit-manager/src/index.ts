@@ -19,6 +19,14 @@ export {
   stripLocalUnitEdits,
   withContainerCleanup,
 } from './container-cleanup.ts'
+export {
+  type DataGuard,
+  dataGuardUnitOf,
+  type ExpectedData,
+  findGuardedPlaces,
+  type PlaceContent,
+  pathOfPlace,
+} from './data-guard.ts'
 export { defaultUnitsDirectory } from './defaults.ts'
 export { explainContainerError } from './diagnose/container-errors.ts'
 export { diagnose, diagnoseError } from './diagnose/diagnose.ts'

@@ -5,6 +5,7 @@
 
 import type { Handle } from '@cluster/prelude'
 import type { HealthCheck } from '@cluster/unit-file/internal'
+import type { DataGuard, ExpectedData } from './data-guard.ts'
 import type { ContainerImage } from './unit-images.ts'
 
 /** The numbers of a unit's ports, by name, in the order of `Port=`. */
@@ -91,6 +92,8 @@ export type UnitRuntimeState = {
   readonly wasStopped?: true | undefined
   /** The condition or assertion that kept the unit from starting, as written: `ConditionPathExists=/srv/data`. */
   readonly unmetCondition?: string | undefined
+  /** The places whose lack of files has prevented the last start: see `DataGuard`. */
+  readonly missingData?: readonly ExpectedData[] | undefined
   /** Of a timer, in milliseconds since the Unix epoch: when it elapses next, and when it last did since it was started. */
   readonly timer?:
     | { readonly nextElapseMs?: number | undefined; readonly lastTriggerMs?: number | undefined }
@@ -130,6 +133,8 @@ export type StoppedRequirement = { readonly unit: string; readonly isActive: boo
  * keep running when the manager is disposed of.
  */
 export interface UnitManager extends Handle {
+  /** Absent on a machine without systemd. */
+  readonly dataGuard?: DataGuard | undefined
   /**
    * The current state of every unit loaded through this manager, including those loaded before a restart of the
    * process. A file that is not a unit is logged and skipped; it never fails the whole list.

@@ -1,4 +1,5 @@
 /** restic and the machines' data in memory. A place holds one text, and a pass or a restore takes one second. */
+
 import type { DataJobs } from '@cluster/fleet'
 import type { Clock } from '@cluster/prelude'
 import type {
@@ -12,6 +13,7 @@ import type {
 } from '@cluster/rollout'
 import { listedSnapshotsMax } from '@cluster/rollout'
 import { dataName } from '@cluster/unit-file/internal'
+import { asideName, runFakeCopyTask } from './fake-disk.ts'
 import type { FakeSystemd } from './fake-systemd.ts'
 
 /** A snapshot with the content of each place, by its name. The snapshot of a live pass is not complete. */
@@ -51,12 +53,11 @@ export type FakeBackups = {
 
 const taskMs = 1000
 
-const asideName = (place: string): string => `${place}.before-restore`
 const ownerOf = ({ application, instance = '' }: BackupSet): string => `${application}/${instance}`
 
 /** Creates the data of one machine. A run of a backup's service takes its snapshot when it has ended with success. */
 export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository: FakeSnapshot[] = []): FakeBackups {
-  const disk = new Map<string, string>()
+  const { disk } = systemd
   const faults: FakeBackups['faults'] = new Map()
   const orders = new Map<string, BackupOrders>()
   const results = new Map<string, { readonly invocation: string; readonly result: BackupResult }>()
@@ -122,6 +123,13 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
   function backUp(set: BackupSet, fault: DataFailure | 'hang' | undefined): BackupResult {
     const endedAtMs = Math.floor(clock.nowMs())
     if (typeof fault === 'object') return { endedAtMs, failure: fault }
+    const previous = snapshotsOf(set).find(({ isComplete }) => isComplete)
+    const emptied = namesOf(set).find((name) => !disk.get(name) && previous?.places.get(name))
+    if (emptied !== undefined)
+      return {
+        endedAtMs,
+        failure: { kind: 'place-empty', text: `${emptied} had files at the last backup, and has none now` },
+      }
     const snapshot = save(set, true)
     return {
       endedAtMs,
@@ -145,6 +153,7 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
       if (results.get(job)?.invocation !== invocation && activeState === 'inactive' && !wasStopped) finishRun(job)
       return results.get(job)?.result
     },
+    runCopyTask: async (task) => runFakeCopyTask(disk, task),
     isPauseWanted: async (job) => wantedPauses.has(job),
     hasPauseBegun: async (job) => begunPauses.has(job),
     async run(_job, task, signal) {

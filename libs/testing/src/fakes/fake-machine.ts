@@ -28,6 +28,7 @@ import {
   type UnitRuntimeState,
   unitTypeOf,
 } from '@cluster/unit-manager'
+import { createFakeDataGuard } from './fake-disk.ts'
 import type { FakeHost, FakeProcess } from './fake-host.ts'
 
 export type FakeUnit = {
@@ -78,6 +79,8 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
   /** The paths of the host's own units, by name. */
   const machineUnits = new Map<string, string>()
   const hub = createUnitChangeEmitter()
+  const disk = new Map<string, string>()
+  const dataGuard = createFakeDataGuard(disk, (name) => hub.announce([name]))
   const calls: string[] = []
   /** The journal of each unit. */
   const logs = new Map<string, { readonly invocationId: string | undefined; readonly message: string }[]>()
@@ -205,7 +208,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
   function launch(name: string, unit: FakeUnit, restarts = 0): void {
     const definition = unit.read?.definition
     if (definition === undefined) return void jobs.finish(name, 'invalid')
-    if (!fencer.admit(name)) return void jobs.finish(name, 'dependency')
+    if (!fencer.admit(name) || !dataGuard.admit(name)) return void jobs.finish(name, 'dependency')
     const unmet = [...definition.conditions, ...definition.asserts].find(
       ({ parameter, negate }) => hasPath(parameter) === negate,
     )
@@ -341,6 +344,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
   function reboot(): void {
     const before = [...units]
     for (const [name] of before) fencer.define(name, undefined)
+    for (const [name] of before) dataGuard.remove(name)
     units.clear()
     logs.clear()
     updateGraph()
@@ -388,6 +392,8 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     stopWaiters,
     jobs,
     fencer,
+    disk,
+    dataGuard,
   }
   return { ...state, launch, settle, end, elapse, pause, reboot, requireUnit, updateGraph }
 }

@@ -22,6 +22,8 @@ export type RecordedSystemdCall = string
 export type FakeSystemd = {
   /** Opens a manager on this machine. Open another one to simulate a restart of the daemon. */
   readonly open: () => UnitManager
+  /** The content of each volume and directory by its name, such as `state:shop`. It outlives a reboot. */
+  readonly disk: Map<string, string>
   /** The unit's current state, read without a manager. */
   readonly runtimeOf: (name: string) => UnitRuntimeState | undefined
   /** The text on disk; undefined when the unit is not loaded. */
@@ -95,6 +97,7 @@ export function createFakeSystemd({
   const { units, machineUnits, hub, calls, logs, faults, bus, jobs, launch, settle, end, requireUnit } = machine
   return {
     open: () => openFakeUnitManager(machine),
+    disk: machine.disk,
     runtimeOf: (name) => {
       const unit = units.get(name)
       return unit === undefined ? undefined : readFakeUnitState(machine, name, unit)

@@ -59,6 +59,7 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     }
 
   return {
+    dataGuard: machine.dataGuard.port,
     list: async () => {
       requireConnection()
       return new Map(
@@ -146,17 +147,22 @@ function assignPorts({ ports }: FleetSettings, before: UnitPorts, units: FakeMac
   return Object.fromEntries(assigned)
 }
 
-function run({ machineUnits, jobs, requireUnit }: FakeMachine, name: string, verb: 'start' | 'restart'): void {
+function run(
+  { machineUnits, jobs, dataGuard, requireUnit }: FakeMachine,
+  name: string,
+  verb: 'start' | 'restart',
+): void {
   const unit = requireUnit(name)
   const path = machineUnits.get(name)
   if (path !== undefined) throw unitNameTakenError(name, path)
   if (unit.read === undefined) {
     throw new SystemdError('systemd/refused', `${verb} of ${name}: systemd has not read the unit: reload first`)
   }
+  dataGuard.clear(name)
   jobs.ask(name, verb)
 }
 
-function stop({ units, machineUnits, jobs }: FakeMachine, name: string): void {
+function stop({ units, machineUnits, jobs, dataGuard }: FakeMachine, name: string): void {
   const definition = units.get(name)?.read?.evaluation
   if (definition === undefined || machineUnits.has(name)) return
   if (/^(?:yes|true|on|1)$/.test(definition.settings.get('Unit.RefuseManualStop')?.at(-1) ?? '')) {
@@ -165,6 +171,7 @@ function stop({ units, machineUnits, jobs }: FakeMachine, name: string): void {
       `stop of ${name}: Operation refused, unit ${name} may be requested by dependency only (it is configured to refuse manual start/stop).`,
     )
   }
+  dataGuard.clear(name)
   jobs.ask(name, 'stop')
 }
 
@@ -199,6 +206,7 @@ async function unload(machine: FakeMachine, name: string): Promise<void> {
   if (units.get(name) !== unit) return
   units.delete(name)
   fencer.define(name, undefined)
+  machine.dataGuard.remove(name)
   logs.delete(name)
   machine.updateGraph()
   jobs.forget(name)
@@ -207,7 +215,7 @@ async function unload(machine: FakeMachine, name: string): Promise<void> {
 
 /** The state of a unit, as `UnitManager.list` reports it. */
 export function readFakeUnitState(
-  { machineUnits, jobs, fencer }: FakeMachine,
+  { machineUnits, jobs, fencer, dataGuard }: FakeMachine,
   name: string,
   unit: FakeUnit,
 ): UnitRuntimeState {
@@ -239,6 +247,7 @@ export function readFakeUnitState(
       timer: { lastTriggerMs: unit.lastTriggerMs, nextElapseMs: unit.nextElapseMs },
     }),
     atMostOne: fencer.stateOf(name),
+    ...(dataGuard.missingOf(name) && { missingData: dataGuard.missingOf(name) }),
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { createMessageSocketPair, type HttpRequest } from '@cluster/http'
 import type { JournalEntry } from '@cluster/unit-manager'
-import { type TestMachine, type TestMachineOptions, testMachineId } from '../machine.ts'
+import type { TestMachine, TestMachineOptions } from '../machine.ts'
 import { createMemoryJournal } from './memory-journal.ts'
 
 /** A request to a member's port for joins, with a verified certificate of this role. */
@@ -38,7 +38,7 @@ export function createLogNetwork(count: number, machineAt: (index: number) => Te
     const [, member, path = ''] = /^(\d+)(.*)$/.exec(url) ?? []
     const to = Number(member)
     if (partitioned.has(from) || partitioned.has(to) || !machineAt(to).isRunning()) throw new Error('no route to host')
-    const request = requestWithCertificate(path, testMachineId(from))
+    const request = requestWithCertificate(path, machineAt(from).id)
     const { onWebSocket, status } = await machineAt(to).fleet().streams(request)
     if (onWebSocket === undefined) throw new Error(`HTTP ${status}`)
     const [near, far] = createMessageSocketPair()

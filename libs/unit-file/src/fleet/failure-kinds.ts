@@ -32,6 +32,7 @@ export const unitFailureKinds = [
   // The job was skipped or rejected.
   'condition',
   'assertion',
+  'data-missing',
   'dependency',
   'missing-dependency',
   'missing-trigger',

@@ -17,24 +17,8 @@ export const findHostPaths = (unitName: string, options: readonly UnitOption[]):
     valueOr(expandSpecifiers(path, { ...placeholderSpecifierContext, unitName }), path),
   )
 
-/** Has the file `PATH/.mount` for each path, with its mount point at the last start. */
-export const hostPathRecordDirectory = '/var/lib/fleet/host-paths'
-
-/** The exit status of the command for a file system that is not mounted. */
-export const unmountedExitStatus = 72
-
-/**
- * Creates the missing ones among its arguments, and records the mount point of each. A path that is missing or empty
- * while that file system is not mounted fails the start: the service would write a second copy below the mount point.
- */
-const script = [
-  `PATH=/usr/sbin:/usr/bin:/sbin:/bin; umask 022; for p; do r=${hostPathRecordDirectory}$p/.mount`,
-  'if [ -s "$r" ] && m=$(cat "$r") && ! mountpoint -q "$m" && [ -z "$(ls -A "$p" 2>/dev/null | head -n 1)" ]',
-  `then echo "$p was on $m, which is not mounted" >&2; exit ${unmountedExitStatus}; fi`,
-  '[ -e "$p" ] || mkdir -pv "$p" || exit; m=$(realpath "$p") || exit',
-  'until [ "$m" = / ] || mountpoint -q "$m"; do m=$(dirname "$m"); done',
-  'mkdir -p "$(dirname "$r")" && echo "$m" >"$r"; done; exit 0',
-].join('; ')
+/** Creates the missing ones among its arguments. The agent's guard has refused the start if one of them has had files. */
+const script = 'PATH=/usr/sbin:/usr/bin:/sbin:/bin; umask 022; for p; do [ -e "$p" ] || mkdir -pv "$p" || exit; done'
 
 /** The value of `ExecStartPre=` that creates the paths, as root like docker; `undefined` if there are none. */
 export function renderHostPathCommand(options: readonly UnitOption[]): string | undefined {

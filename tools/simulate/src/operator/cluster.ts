@@ -2,18 +2,19 @@
 
 import type { LargeFileOptions } from '@cluster/fleet'
 import { createFleetClient, createInProcessTransport, type FleetStoreMember } from '@cluster/fleet-api'
-import { createHandle, waitForPendingYields } from '@cluster/prelude'
+import { assert, createHandle, waitForPendingYields } from '@cluster/prelude'
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import {
   connectToMembers,
   createFakeSystemd,
+  createLogNetwork,
   createTestMachine,
   type FakeSnapshot,
   type FakeSystemd,
   type TestMachine,
   testMachineId,
 } from '@cluster/testing/internal'
-import { isListening, type ObservedMachine, type Process } from '../oracle/observation.ts'
+import { type DataDirectory, isListening, type ObservedMachine, type Process } from '../oracle/observation.ts'
 import { type BackupHost, spawnBackup } from './backup-program.ts'
 import { interceptWrite } from './intercept-write.ts'
 import { backupPassword, type MachineFault, type Settings, type Step } from './script.ts'
@@ -23,6 +24,7 @@ export type Cluster = ReturnType<typeof createCluster>
 
 type Machine = ObservedMachine & {
   readonly daemon: TestMachine
+  readonly directories: ReadonlyMap<string, DataDirectory>
   isCut: boolean
   /** The fault that has ended its fleetd. */
   outage: ObservedMachine['outage']
@@ -46,6 +48,7 @@ export function createCluster(
   settings: Settings,
   onEvent: WorkloadHost['onEvent'],
   onSaved: (machine: string, units: readonly string[]) => void,
+  onRemoved: (machine: string, directory: DataDirectory) => void,
 ) {
   const { machines: count = 3, members: memberCount = 3, ttl = 5, view } = settings
   const clock = createManualClock(undefined, waitForPendingYields)
@@ -56,7 +59,13 @@ export function createCluster(
   let isStoreStopped = false
 
   const network = { members: new Set(Array.from({ length: Number(memberCount) }, (_, index) => testMachineId(index))) }
-  const machines = Array.from({ length: Number(count) }, (_, index) => createMachine(index))
+  const links = createLogNetwork(Number(count), (index) => machineAt(index))
+  function machineAt(index: number): TestMachine {
+    const found = machines[index]
+    assert(found !== undefined, 'links connect only the machines of the cluster')
+    return found.daemon
+  }
+  const machines: readonly Machine[] = Array.from({ length: Number(count) }, (_, index) => createMachine(index))
   const members = machines.slice(0, Number(memberCount))
   const isReachable = ({ daemon, isCut, outage }: Machine): boolean =>
     daemon.isRunning() && !isCut && outage === undefined
@@ -92,6 +101,7 @@ export function createCluster(
       largeFiles: network.members.size === 0 ? undefined : largeFilesOf,
       ports: {
         ...(Number(memberCount) > 0 && { [isAgent ? 'remoteStore' : 'store']: membership }),
+        ...(Number(memberCount) > 0 && links.portsOf(index)),
         readLog: async function* () {},
       },
     })
@@ -113,9 +123,20 @@ export function createCluster(
         onEvent(event, process)
       },
     }
+    const { jobs, disk } = daemon.backups
+    const { runCopyTask } = jobs
+    Object.assign(jobs, {
+      async runCopyTask(...args: Parameters<typeof runCopyTask>) {
+        const before = [...host.directories.values()].filter(({ place }) => disk.has(place))
+        const result = await runCopyTask(...args)
+        for (const directory of before) if (!disk.has(directory.place)) onRemoved(name, directory)
+        return result
+      },
+    })
     const { id, zoneText } = daemon
     return {
       name,
+      directories: host.directories,
       id,
       address: `10.0.0.${index + 1}`,
       systemd,
@@ -171,7 +192,9 @@ export function createCluster(
 
   const unavailable = new Map<Machine, boolean>()
   function updateConnections(): void {
-    for (const machine of machines) {
+    for (const [index, machine] of machines.entries()) {
+      if (machine.isCut) links.cut(index)
+      else links.heal(index)
       const isUnavailable = !hasQuorum() || !isReachable(machine)
       if (isUnavailable) machine.disconnectedMs = clock.nowMs()
       else machine.connectedMs = clock.nowMs()

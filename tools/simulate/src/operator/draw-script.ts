@@ -4,6 +4,7 @@ import { drawBackupRound, setBackupSecret } from './draw-backups.ts'
 import { createVocabulary, drawnCommands, drawPrediction, type Vocabulary } from './draw-commands.ts'
 import { composeProject, drawEdit, drawFolders, type Folder, hasBackup } from './draw-folders.ts'
 import { writeFates } from './script.ts'
+import { stemOf } from './unit-files.ts'
 
 export function drawScript(seed: number): readonly string[] {
   const draw = createDraw(seed)
@@ -41,6 +42,7 @@ export function drawScript(seed: number): readonly string[] {
       [edits, update],
       [commands, command],
       [faults, () => drawFault(words)],
+      [folder.files.some(hasData) ? 3 : 0, () => drawEmptiedDisk(words, folder, update)],
       [1, () => [`verify fleetctl ${drawPrediction(words)}`]],
       [1, () => ['remedy']],
     ])
@@ -120,4 +122,21 @@ function drawFault(words: Vocabulary): readonly string[] {
     [1, ['stop-store', ...meanwhile, 'start-store']],
     [3, Array.from({ length: pick(1, 1, 4) }, () => [`kill ${victim}`, `sleep ${pick(3, 8)}`]).flat()],
   ])
+}
+
+const hasData = ({ settings }: Folder['files'][number]): boolean => /StateDirectory=|Volume=/.test(settings)
+
+/** A machine loses the files of its units, something starts them, and mostly the operator does what `status` says. */
+function drawEmptiedDisk(words: Vocabulary, { files }: Folder, update: () => readonly string[]): readonly string[] {
+  const { pick, maybe, weighted } = words
+  const stem = stemOf(pick(...files.filter(hasData)).path)
+  const [home, empty] = [`@${stem}`, `empty-disk @${stem}`]
+  const loss = weighted<() => readonly string[]>([
+    [3, () => [`power-off ${home}`, empty, `sleep ${pick(1, 20)}`, `repair ${home}`]],
+    [2, () => [empty, `kill ${stem}`]],
+    [1, () => [`stop-fleetd ${home}`, empty, `kill ${stem}`, 'sleep 3', `repair ${home}`]],
+    [2, () => [empty, `timeout 20 fleetctl restart '${stem}*'`]],
+    [1, () => [empty, ...update()]],
+  ])
+  return ['sleep 10', ...loss(), 'sleep 15', maybe(0.5, 'check'), maybe(0.7, 'remedy')]
 }

@@ -34,6 +34,8 @@ export type ScriptOutcome = {
 const tickMs = 500
 /** Waiting commands poll no more often than this, as over a slow link. Their requests would take most of a run. */
 const pollMsMin = 1500
+/** The agent looks for the first file of a place at intervals of a twentieth of the run's age. */
+const noticeMs = 8000
 const awaitMsMax = 15_000
 const waitMsMax = 3_600_000
 /** The operator presses Ctrl-C after this time, unless the step has a `timeout`. */
@@ -65,10 +67,18 @@ export async function runScript(lines: readonly string[], until?: string): Promi
 }
 
 function createRun(settings: Settings) {
-  const cluster = createCluster(settings, onProcessEvent, (machine, units) => {
-    log(`    ${machine} saves the data of ${units.join(' ')}`)
-    checkSaved(operator, machine, units)
-  })
+  const cluster = createCluster(
+    settings,
+    onProcessEvent,
+    (machine, units) => {
+      log(`    ${machine} saves the data of ${units.join(' ')}`)
+      checkSaved(operator, machine, units)
+    },
+    (machine, directory) => {
+      log(`    ${machine} deletes ${directory.place}`)
+      checkData.onRemoved(operator, machine, directory)
+    },
+  )
   const { clock } = cluster
   const commandClock: Clock = { ...clock, sleep: (ms, signal) => clock.sleep(ms && Math.max(ms, pollMsMin), signal) }
   const beganMs = clock.nowMs()
@@ -84,7 +94,7 @@ function createRun(settings: Settings) {
   function onProcessEvent(event: ProcessEvent, process: Process): void {
     const { machine, unit, flags, status } = process
     log(`    ${machine} ${unit} v${flags.version ?? 0} ${event}${event === 'end' ? ` (${status ?? 'killed'})` : ''}`)
-    checkData(operator, event, process)
+    checkData.onEvent(operator, event, process)
     if (event === 'start') checkStart(operator, process)
     if (event !== 'stop') return
     checkWork(operator, process)
@@ -219,6 +229,19 @@ const runStep = (
       cluster.machines
         .find(({ name }) => name === process?.machine)
         ?.systemd.crash(process?.unit ?? '', { kind: 'killed', signal: 9 })
+    })
+    .with({ kind: 'empty-disk' }, ({ machine }) => {
+      const {
+        directories,
+        daemon,
+        connectedMs = 0,
+      } = cluster.machines.find(({ name }) => name === resolveMachine(machine)) ?? {}
+      for (const directory of directories?.values() ?? []) {
+        // The cluster promises nothing for files that it has had no time to notice.
+        const isKnown = connectedMs > (directory.filledMs ?? Infinity) + noticeMs
+        if (isKnown && daemon?.systemd.disk.delete(directory.place))
+          Object.assign(directory, { emptiedMs: operator.nowMs(), filledMs: undefined, written: '' })
+      }
     })
     .with({ kind: 'crash-leader' }, async (crash) => {
       const engine = await operator.wait(queryJson(operator, 'engine'))

@@ -32,6 +32,7 @@ export type Step =
   | { readonly kind: 'sleep'; readonly seconds: number }
   | { readonly kind: 'fault'; readonly fault: MachineFault; readonly machines: readonly string[] }
   | { readonly kind: 'kill'; readonly unit: string }
+  | { readonly kind: 'empty-disk'; readonly machine: string }
   | { readonly kind: 'crash-leader'; readonly write: number; readonly fate: WriteFate; readonly downSeconds: number }
   | { readonly kind: 'break-restic'; readonly action: ResticAction; readonly fault: 'fail' | 'hang' }
   | { readonly kind: 'await'; readonly action: ResticAction }
@@ -90,6 +91,7 @@ const parseStep = (words: readonly string[]): Step | undefined =>
       fault,
       machines,
     }))
+    .with(['empty-disk', machine], ([kind, machine]) => ({ kind, machine }))
     .with(['kill', P.string], ([kind, unit]) => ({ kind, unit }))
     .with(['crash-leader', number, P.union(...writeFates), number], ([kind, write, fate, down]) => ({
       kind,

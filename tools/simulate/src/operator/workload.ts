@@ -61,6 +61,9 @@ export function spawnWorkload(
   /** A database writes until its end, so only a copy from after its end has all its writes. */
   const write = (how: 'open' | 'closed' | 'killed'): void => {
     if (data === undefined || process.readyMs === undefined) return
+    // A process whose files have been deleted writes to those files, and creates no new ones.
+    if (process.startMs <= (data.emptiedMs ?? -1)) return
+    if (!disk.get(place)) data.filledMs = clock.nowMs()
     process.written = `${how} by ${unit} of ${machine} at ${process.startMs}`
     data.written = process.written
     disk.set(place, process.written)

@@ -3,6 +3,7 @@ import { SetMultimap } from '@cluster/prelude'
 import {
   type Command,
   commandsSince,
+  type DataDirectory,
   findMachine,
   isGlobal,
   isInFolderOf,
@@ -25,7 +26,27 @@ export function createDataCheck() {
   const restoredBy = new Map<Process, Command>()
   /** The processes that a former home has started while it was out of the cluster. Their writes are given up. */
   const abandoned = new Set<Process>()
-  return (observation: Observation, event: ProcessEvent, process: Process): void => {
+
+  /** A copy may be deleted only on request, and only while no unit of its machine has it. */
+  function onRemoved(observation: Observation, machine: string, directory: DataDirectory): void {
+    const { processes, commands, report } = observation
+    const isAsked = commands.some(
+      ({ name, argv }) => name === 'data remove' || (name === 'destroy' && argv.includes('--data')),
+    )
+    if (!isAsked) report('data', 'deleted-unasked', `${machine} deletes ${directory.place}`)
+    const user = processes.findLast(
+      ({ data, unit, text, endMs }) =>
+        data === directory && (endMs === undefined || findMachine(observation, machine)?.systemd.textOf(unit) === text),
+    )
+    if (user !== undefined) report('data', 'deleted-in-use', `${machine} deletes ${directory.place} of ${user.unit}`)
+    // The data of a unit that a command has removed is given up with its copy. Any other unit must not lose its data.
+    for (const [key, { data, startMs }] of lastWriters)
+      if (data === directory && commandsSince(observation, startMs, 'destroy', 'apply', 'scale', 'rollback').length > 0)
+        lastWriters.delete(key)
+    directory.written = ''
+  }
+
+  function onEvent(observation: Observation, event: ProcessEvent, process: Process): void {
     const { data, found, unit, machine } = process
     if (data === undefined || abandoned.has(process)) return
     const key = keyOf(process)
@@ -53,9 +74,19 @@ export function createDataCheck() {
     if (restore !== undefined && (!hasAllWrites || restore === recreation)) restoredBy.set(process, restore)
     else if (recreation !== undefined && writer.startMs < recreation.startMs)
       observation.report('data', 'start-before-restore', `${unit} starts on ${machine} without its snapshot`)
+    else if (found === '' && data.emptiedMs !== undefined) checkEmptyStart(observation, process, data.emptiedMs)
     else if (hasAllWrites) checkFormat(observation, process, writer)
     else checkConsent(observation, process, writer, homedMs.get(key) ?? 0)
   }
+  return { onEvent, onRemoved }
+}
+
+/** A consent from before the loss of the files does not count. */
+function checkEmptyStart(observation: Observation, { unit, machine, data }: Process, emptiedMs: number): void {
+  const leaves = (command: Command): boolean =>
+    command.argv.includes('--leave-data') && isInFolderOf(observation, command, unit)
+  if (!commandsSince(observation, emptiedMs, 'move').some(leaves))
+    observation.report('data', 'starts-empty', `${unit} starts on ${machine}, where ${data?.place} has lost its files`)
 }
 
 const isAway = (observation: Observation, machine: string): boolean => {

@@ -11,7 +11,14 @@ export type WorkloadFlags = Readonly<
 >
 
 /** A state directory or a volume on one machine. `written` is the content that a process has last given it. */
-export type DataDirectory = { readonly name: string; readonly place: string; written: string }
+export type DataDirectory = {
+  readonly name: string
+  readonly place: string
+  written: string
+  /** Since when it has had files, and when a fault has last deleted them. */
+  filledMs?: number | undefined
+  emptiedMs?: number
+}
 
 export type ProcessEvent = 'start' | 'ready' | 'stop' | 'end'
 

@@ -154,12 +154,17 @@ function commandOf({ command = '', lastResort }: ClusterProblem['remedy']): stri
   return words[0] === 'doctor' || (words[0] === 'cluster' && words[1] === 'recover') ? '' : chosen
 }
 
+/** The first step of this remedy is for a disk that can be mounted again, and no simulated one can. */
+const hasLostData = (trouble: ClusterProblem): boolean => 'reason' in trouble && trouble.reason?.kind === 'data-missing'
+
 /** Types the remedy of each problem. Gives the problems whose remedy was meant to end them. */
 export async function typeRemedies(operator: Operator): Promise<readonly ClusterProblem[]> {
   const treated: ClusterProblem[] = []
   const typed = new Set<string>()
   for (const trouble of (await readTroubles(operator)).slice(0, 4)) {
-    for (const line of /^fleetctl (.*)/.exec(commandOf(trouble.remedy))?.[1]?.split(' && fleetctl ') ?? []) {
+    for (const line of /^fleetctl (.*)/
+      .exec(commandOf(hasLostData(trouble) ? (trouble.remedy.lastResort ?? {}) : trouble.remedy))?.[1]
+      ?.split(' && fleetctl ') ?? []) {
       if (!explaining.test(line) && !(await isRightlyRefused(operator, line))) treated.push(trouble)
       if (typed.has(line)) continue
       typed.add(line)

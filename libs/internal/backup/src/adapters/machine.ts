@@ -22,6 +22,9 @@ const volumes: Volumes = {
     if (errors.some((line) => /no such volume|not found/i.test(line))) return undefined
     throw new Error(`${engine} cannot inspect the volume ${name}: ${isStalled ? 'it does not answer' : errors.at(-1)}`)
   },
+  async remove({ client, name }, signal) {
+    await runOrThrow([clientOf(client), 'volume', 'rm', '--', name], signal)
+  },
   async create(volume, command, signal) {
     const [client = '', ...words] = command ?? [volume.client, 'volume', 'create', volume.name]
     await runOrThrow([clientOf(client), ...words], signal)

@@ -1,7 +1,9 @@
 /** The port `Units`, through systemctl and systemd-run. */
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { runInService } from '@cluster/systemd'
+import { dataGuardUnitOf } from '@cluster/unit-manager'
 import type { Gate, GateRequest, ServiceState, Units } from '../ports.ts'
 import { runOrThrow } from './command.ts'
 
@@ -37,7 +39,9 @@ export const parseServiceStates = (output: string): readonly ServiceState[] =>
 
 /** The gate is a transient oneshot that is ordered before the services, and that runs until its input ends. */
 function openGate({ name, description, holds, limitMs }: GateRequest): Gate {
-  const properties = ['Type=oneshot', `TimeoutStartSec=${limitMs}ms`, ...holds.map((service) => `Before=${service}`)]
+  // The data of a service is checked at the end of the pause, and not at its beginning.
+  const held = [...holds, ...holds.map(dataGuardUnitOf)]
+  const properties = ['Type=oneshot', `TimeoutStartSec=${limitMs}ms`, ...held.map((service) => `Before=${service}`)]
   const gate = spawn('systemd-run', [
     ...['--quiet', '--collect', '--wait', '--pipe', `--unit=${name}`, `--description=${description}`],
     ...properties.map((property) => `--property=${property.replaceAll('\\', '\\\\')}`),

@@ -30,7 +30,7 @@ import {
   type UnitSummary,
   unitBatchArrivalWindowMs,
 } from './managed-units.ts'
-import { markFencedUnits, observeUnits, pendingUnitCommands } from './observe.ts'
+import { markFencedUnits, markUnitsAwaitingData, observeUnits, pendingUnitCommands } from './observe.ts'
 import { type Acknowledgements, acknowledge } from './quiesce.ts'
 import type { RegistrationStatus } from './registration.ts'
 import { type AgentRoundPlan, machineOfWaitReasonKind, planAgentRound } from './round-plan.ts'
@@ -154,6 +154,7 @@ export function createAgent(options: AgentOptions) {
     if (status === 'displaced') return await runSteps(planDuplicateUnloads(runtimes, view, ownId), view, new Map())
 
     markFencedUnits(managed, runtimes, view, claims.of)
+    markUnitsAwaitingData(managed, runtimes, view, ownId)
     const target = targetUnitsForMachine(view, machine(), policy)
     logRefused(target)
     const isAwaitingRequirement = await resumeStoppedUnits({ ...options, managed }, runtimes, view)

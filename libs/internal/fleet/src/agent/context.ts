@@ -4,6 +4,7 @@ import type { LargeFiles } from '../large-files/large-files.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import type { StoreIdentity } from '../registry/store-replacement.ts'
 import type { Checkpointer, CheckpointStorage } from './checkpoint.ts'
+import type { DataInventoryKeeper } from './data-inventory.ts'
 import type { DataJobs } from './data-jobs-port.ts'
 import type { MachineAndBootId } from './ended-runs.ts'
 import type { FileSetStorage } from './file-sets.ts'
@@ -29,6 +30,7 @@ export type AgentContext = DaemonContext & {
   readonly fileSetStorage?: FileSetStorage | undefined
   readonly largeFiles?: LargeFiles | undefined
   readonly dataJobs?: DataJobs | undefined
+  readonly inventory: DataInventoryKeeper
   readonly storeIdentity: StoreIdentity
   readonly secretSets: SecretSets
   readonly shutdown?: MachineShutdown | undefined

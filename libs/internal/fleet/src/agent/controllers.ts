@@ -36,9 +36,9 @@ function withMachineView(observed: AgentContext['observed'], machine: string): A
 /** The agent, the health checks, the publisher of unit states, the listener for systemd's signals, names and reboots. */
 export function agentControllers(shared: AgentContext): readonly Controller[] {
   const context = { ...shared, observed: withMachineView(shared.observed, shared.here.machine) }
-  const { config, registration, units, runtimeCache, names, zoneFile, versionFile, events, clock } = context
+  const { config, registration, units, inventory, runtimeCache, names, zoneFile, versionFile, events, clock } = context
   const claims = createAtMostOneClaims(context, (): void => agent.notify())
-  const timerStamps = createTimerStamps(context)
+  const timerStamps = createTimerStamps({ ...context, units: inventory.units })
   const agent = createAgent({
     ...context,
     units: timerStamps.units,
@@ -93,7 +93,7 @@ export function agentControllers(shared: AgentContext): readonly Controller[] {
     async run(signal) {
       const readAgain = (): void => {
         runtimeCache.invalidate()
-        for (const loop of [timerStamps, dataTasks, healthMonitor, publisher, agent]) loop.notify()
+        for (const loop of [timerStamps, inventory, dataTasks, healthMonitor, publisher, agent]) loop.notify()
       }
       // The machine has just registered, so the agent can begin to act. Units may have changed since it first read them.
       readAgain()
@@ -107,6 +107,7 @@ export function agentControllers(shared: AgentContext): readonly Controller[] {
     agentController,
     { run: healthMonitor.run },
     { run: timerStamps.run },
+    { run: inventory.run },
     { run: dataTasks.run },
     publisherController,
     systemdListener,

@@ -1,4 +1,4 @@
-import type { BackupOrders, DataTask } from '@cluster/rollout'
+import type { BackupOrders, CopyTask, DataTask } from '@cluster/rollout'
 
 /** The machine's means to back up and restore data. `job` is the name of a backup's service. */
 export type DataJobs = {
@@ -6,6 +6,8 @@ export type DataJobs = {
   readonly writeOrders: (job: string, orders: BackupOrders | undefined) => Promise<void>
   /** The result of the service's last run since the boot, as parsed JSON; `undefined` if there is none. */
   readonly readResult: (job: string) => Promise<unknown>
+  /** Measures and deletes copies of data. It needs no restic. @returns a `CopyResult` as parsed JSON */
+  readonly runCopyTask: (task: CopyTask, signal: AbortSignal) => Promise<unknown>
   /** Whether the service's present run wants to stop the units, or has stopped them. */
   readonly isPauseWanted: (job: string) => Promise<boolean>
   /** Whether that run has begun to stop the units. It says so before it stops the first one. */

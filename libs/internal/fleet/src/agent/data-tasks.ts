@@ -101,6 +101,8 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       if (dataJobs === undefined) return failed('this fleetd cannot run restic', 'run its units with systemd')
       await installSecret(sha256, signal)
       const result = v.parse(taskResultSchema, await dataJobs.run(job, task, signal))
+      if (task.action === 'install' && result.snapshot !== undefined)
+        await context.inventory.noteRestore(task.set, result.setAside ?? [], signal)
       return await masked(job, result, sha256)
     } catch (error) {
       return await masked(job, failed(describeError(error).join(': ')), sha256)

@@ -9,6 +9,7 @@ import type { Checkpoint } from './checkpoint.ts'
 import type { AtMostOneClaims } from './claims.ts'
 import { hasRunToCompletion, type MachineAndBootId } from './ended-runs.ts'
 import type { ManagedUnits } from './managed-units.ts'
+import { pausedUnitsOf } from './pauses.ts'
 import type { PendingUnitCommand } from './round-plan.ts'
 import { isScheduledHereOrGlobal, lifecycleOfAdoptedUnit } from './target.ts'
 import { requiredUnits, wasTriggerStartRefused } from './unit-dependencies.ts'
@@ -72,6 +73,21 @@ export function observeUnits(managed: ManagedUnits, input: ObserveUnitsInput): b
 export function unitHashAndTarget({ units }: ClusterView, unit: string): string {
   const { hash, targetState } = units.get(unit) ?? {}
   return `${hash} ${targetState}`
+}
+
+/** Marks as interrupted the units whose start has failed for lack of the data that a transfer now brings. */
+export function markUnitsAwaitingData(
+  managed: ManagedUnits,
+  runtimes: ReadonlyMap<string, UnitRuntimeState>,
+  view: ClusterView,
+  machine: string,
+): void {
+  for (const record of view.records.backup.values())
+    for (const unit of pausedUnitsOf(view, record, machine)) {
+      const runtime = runtimes.get(unit)
+      const isRefused = runtime?.missingData !== undefined || runtime?.job?.result === 'dependency'
+      if (isRefused && !isActiveOrActivating(runtime)) managed.dispatch(unit, { type: 'interrupted' })
+    }
 }
 
 /**

@@ -1,4 +1,5 @@
 /** The handler of every route in `@cluster/fleet-api`. The compiler reports a missing one, and checks each reply. */
+
 import { openApiDocument, type RouteName } from '@cluster/fleet-api'
 import { renderGoJson } from '@cluster/go-text'
 import { sortedByKey } from '../registry/snapshot-map.ts'
@@ -18,6 +19,7 @@ import { findMissingBlobs, getBlob, putBlob } from './blobs.ts'
 import { getRescheduleBrake, releaseBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { listCredentials, revokeCredential } from './credentials.ts'
+import { listDataCopies, removeDataCopies } from './data-copies.ts'
 import { getDiscoveryDocument } from './discovery.ts'
 import { getEngine } from './engine.ts'
 import { listEvents } from './event-log.ts'
@@ -96,6 +98,8 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   startTransfer,
   cancelTransfer,
   startVerification,
+  listDataCopies,
+  removeDataCopies,
   planRebalance,
   startRebalance,
   cancelRebalance,

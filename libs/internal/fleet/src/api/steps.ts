@@ -1,4 +1,5 @@
 /** `steps` and `units/N/step-request`, extensions of fleet's API: the leader's steps, and an operator's requests for one. */
+
 import type { FleetSteps } from '@cluster/fleet-api'
 import { compareUtf8 } from '@cluster/prelude'
 import { describeStepCause, describeWait, instanceName, isTransferring, type StepCause } from '@cluster/rollout'
@@ -9,6 +10,7 @@ import { listDataCopies, withCompanions } from '../registry/data-copies.ts'
 import { swapDataRecord } from '../registry/key-client.ts'
 import { sortedByKey } from '../registry/snapshot-map.ts'
 import type { RouteHandler } from './context.ts'
+import { giveUpData, lacksDataOn, startEmpty } from './empty-start.ts'
 import { described, toFailure } from './fact-message.ts'
 import { planMove } from './plan-move.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
@@ -132,6 +134,10 @@ export const requestStep: RouteHandler<'requestStep'> = async (context, call) =>
   }
   if (isTransferring(backupRecordOf(view, name)?.record.transfer))
     return errorReply(409, `the data of ${name} is being moved or restored; to end that: fleetctl data cancel ${name}`)
+  if (input.leavesData && input.to !== undefined && lacksDataOn(view, name, input.to)) {
+    const stay = { from: input.to, to: input.to, companions: [], startsEmpty: true as const }
+    return input.isDryRun ? stay : ((await startEmpty(registry, view, name, input.to)) ?? stay)
+  }
   const plan = planMove(view, policy, name, { to: input.to, leavesData: input.leavesData === true })
   if (!plan.ok) return plan.error
   const { request, writes, ...planned } = plan.value
@@ -142,6 +148,8 @@ export const requestStep: RouteHandler<'requestStep'> = async (context, call) =>
   if (input.isDryRun) return move
   // No abort signal is passed: these writes belong together. The request comes first, because the engine withdraws
   // `leaving` from a data location if no move is under way.
+  if (input.leavesData && move.to !== undefined && move.to !== move.from)
+    await giveUpData(registry, view, name, move.to)
   const refusal = request && (await storeRequest(registry, name, { ...request, isForced }))
   if (refusal !== undefined) return refusal
   for (const write of writes) {

@@ -53,10 +53,12 @@ function mayNaively(request: Exclude<StoreRequest, { kind: 'route' }>): boolean 
   if (request.kind === 'directory') return false
   if (
     request.comparedBytes > 256 &&
-    !is('.*/(object|ended)|/f/(states|duplicates|data-reports|reboot/wanted)/.*|/f-(answers|trust/machines)/.*|/net/.*')
+    !is(
+      '.*/(object|ended)|/f/(states|duplicates|data-reports|data-inventories|reboot/wanted)/.*|/f-(answers|trust/machines)/.*|/net/.*',
+    )
   )
     return false
-  if (is('/f/cordon/me|/f/reboot/wanted/me')) return true
+  if (is('/f/cordon/me|/f/data-inventories/me|/f/reboot/wanted/me')) return true
   if (is('/f/job/mine/ended')) return request.kind === 'delete' || request.value === endedBy('me')
   if (is('/f/job/(mine|global)/timer-stamp')) return request.kind === 'put' && request.value === endedBy('me')
   const wasMine = request.replaces === 'me'

@@ -7,7 +7,9 @@ import {
   applicationSchema,
   type BackupRecord,
   backupRecordSchema,
+  type DataInventory,
   type DataReport,
+  dataInventorySchema,
   dataReportSchema,
   type FileSet,
   groupStepsSchema,
@@ -30,6 +32,7 @@ export function jsonCodec<Value>(schema: v.GenericSchema<unknown, Value>) {
 export const application = jsonCodec<Application>(applicationSchema)
 export const groupSteps = jsonCodec<GroupSteps>(groupStepsSchema)
 export const backupRecord = jsonCodec<BackupRecord>(backupRecordSchema)
+export const dataInventory = jsonCodec<DataInventory>(dataInventorySchema)
 export const dataReport = jsonCodec<DataReport>(dataReportSchema)
 export const stepRequest = jsonCodec<StepRequest>(stepRequestSchema)
 

@@ -343,6 +343,14 @@ export const registryKeys = {
     wakes: ['engine', 'assignments'],
     isRecord: true,
   },
+  /** The places that units have had on a machine. Outside `machines/`, because the machine may come back without them. */
+  dataInventory: {
+    path: '/data-inventories/{machine}',
+    codec: applicationCodecs.dataInventory,
+    writers: ['agent', 'api'],
+    agentMay: { put: always, delete: always, valueBytesMax: agentValueLimits.inventoryBytesMax },
+    isRecord: true,
+  },
   /** The backups of a set, and its latest move or restore, under the name of the backup's service. */
   backup: {
     path: '/backups/{unit}',

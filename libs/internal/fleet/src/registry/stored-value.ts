@@ -24,6 +24,8 @@ export const registryLimits = {
 export const agentValueLimits = {
   /** A machine's presence, a unit's state and a completion record. */
   recordBytesMax: 16 * 1024,
+  /** About 500 volumes and directories. */
+  inventoryBytesMax: 64 * 1024,
   logAnswerBytesMax: 200 * 1024,
 } as const
 

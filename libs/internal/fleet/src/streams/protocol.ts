@@ -3,9 +3,11 @@
  * *link*, to every member. The member sends a random ID on it, and the machine opens another WebSocket for that ID: the
  * *stream*. Its first message is the member's request.
  */
+
 import { invocationPattern } from '@cluster/fleet-api'
 import type { MessageSocket } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
+import { placesInUseSchema } from '@cluster/rollout'
 import * as v from 'valibot'
 import { FleetError } from '../errors.ts'
 import { parseStoredJson, sanitizedLineSchema, sanitizeLine } from '../registry/stored-value.ts'
@@ -25,6 +27,8 @@ const logSelection = {
   isAdmin: v.optional(v.boolean()),
 }
 
+const copySelection = { data: v.array(v.string()), inUse: placesInUseSchema }
+
 export const streamRequestSchema = v.variant('kind', [
   v.object({
     kind: v.literal('read-log'),
@@ -41,6 +45,9 @@ export const streamRequestSchema = v.variant('kind', [
     login: v.optional(v.object({ name: v.string(), base64: v.string() })),
   }),
   v.object({ kind: v.literal('probe-paths'), paths: v.array(v.pipe(v.string(), v.startsWith('/'))) }),
+  /** `data` are keys of the machine's inventory. The machine deletes only paths that it finds for them itself. */
+  v.object({ kind: v.literal('list-copies'), ...copySelection }),
+  v.object({ kind: v.literal('remove-copies'), ...copySelection, paths: v.array(v.string()) }),
   v.object({ kind: v.literal('follow-log'), ...logSelection }),
   v.object({
     kind: v.literal('session'),

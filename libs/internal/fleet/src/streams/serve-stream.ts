@@ -5,6 +5,7 @@ import type { Clock } from '@cluster/prelude'
 import { yieldToEventLoop } from '@cluster/prelude'
 import type { MachineUsage, OpenUnitSession, PathState } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
+import type { DataInventoryKeeper } from '../agent/data-inventory.ts'
 import { FleetError } from '../errors.ts'
 import { parseStoredJson } from '../registry/stored-value.ts'
 import { createSemaphore } from '../semaphore.ts'
@@ -27,11 +28,17 @@ export type StreamPorts = {
 /** Each journalctl that follows takes one of root's 128 inotify instances, which systemd needs too. */
 const logStreamsMax = 48
 const probesMax = 8
+/** Each reads whole directory trees. */
+const measurementsMax = 3
 const sessionsMax = 32
 const pullsMax = 16
 
 /** Returns the function that serves one stream, until the member closes it. */
-export function createStreamServer(ports: StreamPorts, secrets: Masking & LoginKeeper, clock: Clock) {
+export function createStreamServer(
+  ports: StreamPorts & { readonly inventory: DataInventoryKeeper },
+  secrets: Masking & LoginKeeper,
+  clock: Clock,
+) {
   const { masker, unmaskedUntilMs } = secrets
   const turns = createSemaphore(1)
   /** All streams together handle one batch in each turn of the event loop, so that heartbeats are not delayed. */
@@ -42,6 +49,7 @@ export function createStreamServer(ports: StreamPorts, secrets: Masking & LoginK
   const logs = { scanLog: ports.scanLog, masker, unmaskedUntilMs, clock, nextTurn }
   const asLogStream = createLimit(logStreamsMax, 'readers of logs')
   const asProbe = createLimit(probesMax, 'checks of paths')
+  const asMeasurement = createLimit(measurementsMax, 'measurements of data')
   const asSession = createLimit(sessionsMax, 'sessions')
   const asPull = createLimit(pullsMax, 'pulls of images')
   const resolveTag = createTagResolver(ports.resolveTag, secrets)
@@ -55,6 +63,15 @@ export function createStreamServer(ports: StreamPorts, secrets: Masking & LoginK
       .with({ kind: 'follow-log' }, (query) => asLogStream(() => sendNewLines(logs, query, socket)))
       .with({ kind: 'probe-paths' }, ({ paths }) =>
         asProbe(async () => socket.send(JSON.stringify({ states: await ports.probePaths?.(paths, socket.closed) }))),
+      )
+      .with({ kind: 'list-copies' }, (query) =>
+        asMeasurement(async () => socket.send(JSON.stringify(await ports.inventory.listCopies(query, socket.closed)))),
+      )
+      .with({ kind: 'remove-copies' }, async (query) =>
+        // A deletion that has begun goes on without its caller, so that no half of a copy is left.
+        socket.send(
+          JSON.stringify(await ports.inventory.removeCopies(query, query.paths, new AbortController().signal)),
+        ),
       )
       .with({ kind: 'session' }, (session) => asSession(() => serveSession(ports.openSession, session, socket)))
       .with({ kind: 'usage' }, async () => socket.send(encodeUsage(await ports.readUsage(), clock.monotonicMs())))

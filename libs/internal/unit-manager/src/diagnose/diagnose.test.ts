@@ -38,13 +38,8 @@ const service = (lines: string): string => `[Service]\n${lines}\n`
 const rows: readonly Row[] = [
   [
     service("ExecStartPre=+/bin/sh -c 'x' CreateHostPath /a\nExecStart=/bin/a"),
-    exited(72, { key: 'ExecStartPre', index: 0 }),
-    [
-      'assertion',
-      'a path of CreateHostPath= was on a file system that is no longer mounted',
-      '',
-      'mount it, and start the unit again; to start without that data, first remove /var/lib/fleet/host-paths/PATH/.mount',
-    ],
+    exited(1, { key: 'ExecStartPre', index: 0 }),
+    ['assertion', 'a path of CreateHostPath= cannot be created', '', ''],
   ],
   // a process that ended
   [web, exited(7), ['exited', '/usr/bin/web exited with status 7', 'line 4: ExecStart=/usr/bin/web --port 80', '']],

@@ -6,7 +6,6 @@
 import { describeError, isClusterError } from '@cluster/prelude'
 import { evaluateUnit, type UnitMessage } from '@cluster/unit-file'
 import {
-  hostPathRecordDirectory,
   isFailureBeforeProgram,
   isHostPathCommand,
   parseBoolean,
@@ -14,11 +13,10 @@ import {
   signalNames,
   tryEscapePath,
   type UnitFailureKind,
-  unmountedExitStatus,
 } from '@cluster/unit-file/internal'
 import { isSystemdError, unitNameTakenError } from '../errors.ts'
 import { unitTypeOf } from '../manageable-name.ts'
-import { classifyActiveState } from '../states.ts'
+import { classifyActiveState, hasEnded } from '../states.ts'
 import { installCommandOf } from '../unit-images.ts'
 import type { UnitExit, UnitRuntimeState } from '../unit-manager.ts'
 import { parseJobProblem } from './job-problem.ts'
@@ -33,7 +31,15 @@ import type { UnitFailureReason } from './unit-reason.ts'
  */
 export function diagnose(unitName: string, text: string, runtime: UnitRuntimeState): UnitFailureReason | undefined {
   const subject: Subject = { name: unitName, text, lines: readUnitLines(unitName, text), runtime }
-  return fileReason(subject) ?? fencingReason(runtime) ?? stateReason(subject)
+  return fileReason(subject) ?? fencingReason(runtime) ?? missingDataReason(runtime) ?? stateReason(subject)
+}
+
+function missingDataReason({ missingData, activeState, job }: UnitRuntimeState): UnitFailureReason | undefined {
+  if (missingData === undefined || !hasEnded(activeState) || job?.result === 'running') return undefined
+  const places = missingData.map(({ data, path }) => (data.startsWith('path:') ? path : `${data} (${path})`))
+  const text = `it was not started, because ${places.join(', ')} has had files, and was missing or empty`
+  const hint = 'if its disk is not mounted, mount it and restart the unit; for the other ways on, see: fleetctl status'
+  return reason('data-missing', text, undefined, hint)
 }
 
 function fencingReason({ atMostOne, job }: UnitRuntimeState): UnitFailureReason | undefined {
@@ -396,8 +402,9 @@ function exitReason(subject: Subject, exit: UnitExit): UnitFailureReason {
   const { path = '', program, line } = commandOf(subject, exit)
   if (exit.kind === 'killed') return killReason(subject, exit)
   const { status } = exit
-  if (isHostPathCommand(line?.value ?? '') && (status === 1 || status === unmountedExitStatus))
-    return hostPathReason(status)
+  // Not `missing-directory`: the engine would then try another machine, and the unit would start there without its data.
+  if (isHostPathCommand(line?.value ?? '') && status === 1)
+    return reason('assertion', 'a path of CreateHostPath= cannot be created')
   if (status === 203) {
     const install = installCommandOf(path)
     // The failure of an update quotes only the text.
@@ -420,18 +427,6 @@ function exitReason(subject: Subject, exit: UnitExit): UnitFailureReason {
   const meaning = meaningOf(path, status)
   const text = `${program} exited with status ${status}`
   return reason('exited', meaning === undefined ? text : `${text}: ${meaning}`, line)
-}
-
-/** Not `missing-directory`: the engine would then try another machine, and the unit would start there without its data. */
-function hostPathReason(status: number): UnitFailureReason {
-  if (status !== unmountedExitStatus) return reason('assertion', 'a path of CreateHostPath= cannot be created')
-  const hint = `mount it, and start the unit again; to start without that data, first remove ${hostPathRecordDirectory}/PATH/.mount`
-  return reason(
-    'assertion',
-    'a path of CreateHostPath= was on a file system that is no longer mounted',
-    undefined,
-    hint,
-  )
 }
 
 /** The reason for a file that systemd could not read, if all candidates are secrets of the cluster. */

@@ -1,0 +1,245 @@
+/** Units whose data is gone, and the deletion of data that no unit uses. */
+import { createFleetOps } from '@cluster/fleet-ops/internal'
+import { createLogNetwork } from '@cluster/testing/internal'
+import { describe, expect, it } from 'vitest'
+import { type BackupWorld, database, openBackupWorld, serviceText } from './backup-world.ts'
+import { advance, first, second, third } from './world.ts'
+
+const place = 'state:shop'
+const unsaved = serviceText('Restart=always\nStateDirectory=shop')
+
+/** The application runs on m2, and each of `places` has had files there for a while. */
+async function openShop(files: Record<string, string> = {}, places = [place]) {
+  const network = createLogNetwork(3, (index) => shop.cluster.machine(index))
+  const shop: BackupWorld = await openBackupWorld([0, 1, 2].map((index) => ({ ports: network.portsOf(index) })))
+  const { world, cluster, succeed } = shop
+  for (const [name, text] of Object.entries(files)) world.files.set(`shop/${name}`, text)
+  for (const machineId of [first, third]) await cluster.client.cordon({ machineId, drain: false })
+  await succeed('apply --yes shop/')
+  for (const machineId of [first, third]) await cluster.client.uncordon(machineId)
+  const home = cluster.machine(1)
+  for (const name of places) home.systemd.disk.set(name, 'rows')
+  await advance(world, 8000)
+  return { ...shop, home, disk: home.systemd.disk }
+}
+
+type Shop = Awaited<ReturnType<typeof openShop>>
+
+async function reboot({ cluster, world }: Shop): Promise<void> {
+  await cluster.powerOff(1)
+  cluster.machine(1).forget()
+  await cluster.powerOn(1)
+  await advance(world, 20_000)
+}
+
+const commandIn = (text: string, words: string): string =>
+  new RegExp(`fleetctl (${words}[^"\\n;]*)`).exec(text)?.[1] ?? `no "${words}" in: ${text}`
+
+describe('a place that has had files', () => {
+  it.each<[string, (shop: Shop) => unknown]>([
+    ['a boot with new disks', reboot],
+    ['fleetctl restart', ({ run }) => run('restart db')],
+    ['Restart=', ({ home }) => home.systemd.crash('db.service')],
+    ['the end of a pause', ({ home }) => home.systemd.pause(['db.service'], () => undefined)()],
+    [
+      'Restart= while fleetd is down',
+      async ({ home }) => {
+        await home.kill()
+        home.systemd.crash('db.service')
+        await home.start()
+      },
+    ],
+    [
+      'an update',
+      ({ world, run }) => {
+        world.files.set('shop/db.service', unsaved.replace('/bin/serve', '/bin/serve 2'))
+        return run('apply --yes shop/')
+      },
+    ],
+  ])('does not start empty at %s, and status says so', async (_, start) => {
+    const shop = await openShop({ 'db.service': unsaved })
+    shop.disk.clear()
+    await start(shop)
+    await advance(shop.world, 10_000)
+    expect(shop.cluster.runsOn('db.service')).toEqual([])
+    expect(await shop.run('status')).toMatchObject({
+      exit: 1,
+      output: expect.stringContaining('state:shop (/var/lib/shop) has had files, and was missing or empty'),
+    })
+  })
+
+  it.each([
+    ['path:/srv/shop', serviceText('ReadWritePaths=/srv/shop')],
+    ['path:/srv/films', serviceText('', `CreateHostPath=/srv/films\nMachineID=${second}`)],
+    ['volume:shop', serviceText('').replace('/bin/serve', '/usr/bin/podman run -v shop:/data localhost/db')],
+  ])('is also %s, and starts again when its files are back', async (name, text) => {
+    const { disk, run, succeed } = await openShop({ 'db.service': text }, [name])
+    disk.clear()
+    expect(await run('restart db')).toMatchObject({ exit: 1, output: expect.stringContaining('has had files') })
+    const { output } = await run('status')
+    disk.set(name, 'rows')
+    await succeed(commandIn(output, 'restart'))
+    await succeed('status')
+  })
+
+  it('comes back by the restore that status offers, and no empty backup is made meanwhile', async () => {
+    const shop = await openShop()
+    await shop.succeed('data backup db')
+    shop.disk.clear()
+    await reboot(shop)
+    const { output } = await shop.run('status')
+    expect(output).toContain('to start it empty: fleetctl move db.service m2 --leave-data')
+    await shop.succeed(`${commandIn(output, 'data restore')} --yes`)
+    expect([shop.cluster.runsOn('db.service'), shop.disk.get(place)]).toEqual([[1], 'rows'])
+    await shop.succeed('data backup db')
+    await shop.succeed('status')
+  })
+
+  it('starts empty by the command that status offers, which holds only once', async () => {
+    const shop = await openShop({ 'db.service': unsaved })
+    const { disk, run, succeed, cluster, world } = shop
+    disk.clear()
+    await reboot(shop)
+    const remedy = commandIn((await run('status')).output, 'move')
+    expect(await succeed(`${remedy} --dry-run`)).toContain('without the data that is missing there')
+    expect(cluster.runsOn('db.service')).toEqual([])
+    await succeed(`${remedy} --yes`)
+    expect(cluster.runsOn('db.service')).toEqual([1])
+    await succeed('status')
+    disk.set(place, 'new rows')
+    await advance(world, 5000)
+    disk.clear()
+    expect((await run('restart db')).exit).toBe(1)
+  })
+
+  it("keeps a timer's job from running, until the data is given up", async () => {
+    const timer = '[Timer]\nOnCalendar=daily\n'
+    const files = { 'db.service': serviceText('Type=oneshot\nStateDirectory=shop'), 'db.timer': timer }
+    const { home, disk, run, succeed, world } = await openShop(files)
+    const runJob = async () => {
+      const before = home.systemd.runtimeOf('db.service')?.invocationId
+      home.systemd.elapse('db.timer')
+      await advance(world, 5000)
+      return home.systemd.runtimeOf('db.service')?.invocationId !== before
+    }
+    expect(await runJob()).toBe(true)
+    disk.clear()
+    expect(await runJob()).toBe(false)
+    await succeed(`${commandIn((await run('status')).output, 'move')} --yes`)
+    expect(await runJob()).toBe(true)
+  })
+
+  it('is still expected after destroy and apply', async () => {
+    const { disk, run, succeed, cluster } = await openShop({ 'db.service': unsaved })
+    await succeed('destroy --yes --have-backup-password shop/')
+    disk.clear()
+    expect((await run('apply --yes shop/')).exit).toBe(1)
+    expect(cluster.runsOn('db.service')).toEqual([])
+  })
+
+  it.each([
+    ['with Sticky=no', serviceText('StateDirectory=spool', `Sticky=no\nMachineID=${second}`)],
+    ['if BackupExclude= names it', `${database.replace('=shop', '=shop spool')}BackupExclude=state:spool\n`],
+  ])('may be empty %s', async (_, text) => {
+    const { disk, succeed } = await openShop({ 'db.service': text }, [place, 'state:spool'])
+    disk.delete('state:spool')
+    await succeed('restart db')
+  })
+})
+
+describe('data remove', () => {
+  /** The database has moved from m2 to m3, and was restored there. */
+  async function openMovedShop() {
+    const shop = await openShop()
+    await shop.succeed('move --yes --with-data db m3')
+    await shop.succeed('data restore --yes db')
+    const disks = () => shop.cluster.machines.map(({ systemd }) => [...systemd.disk.keys()].sort())
+    return { ...shop, disks }
+  }
+
+  it('deletes the copies of a move and a restore after a preview, and never the data in use', async () => {
+    const { succeed, run, disks, backup } = await openMovedShop()
+    expect(await succeed('data list')).toMatchInlineSnapshot(`
+      "DATA		MACHINE	UNITS		BACKUP	SIZE	VERIFIED
+      state:shop	m3	db.service	5 s ago	4B	5 s ago
+      shop/: no unit uses /var/lib/shop on m2 (4B, state:shop of db.service)
+      shop/: no unit uses /var/lib/shop.before-restore on m3 (4B, state:shop of db.service before a restore)
+      "
+    `)
+    expect(await succeed('data remove --dry-run db')).toMatchInlineSnapshot(`
+      "Deletes /var/lib/shop on m2 (4B, state:shop of db.service)
+      Deletes /var/lib/shop.before-restore on m3 (4B, state:shop of db.service before a restore)
+      Nothing done: this is a dry run
+      "
+    `)
+    expect((await run('data remove db')).exit).not.toBe(0)
+    expect(disks()).toEqual([[], [place], [place, `${place}.before-restore`]])
+    await succeed('data remove --yes db m2')
+    expect(disks()).toEqual([[], [], [place, `${place}.before-restore`]])
+    await succeed('data remove --yes shop/')
+    expect([disks(), (await backup())?.copies]).toEqual([[[], [], [place]], []])
+    expect(await succeed('data remove --yes state:shop')).toContain('has no unused copy')
+    expect((await run('data remove --yes nothing')).exit).toBe(1)
+  })
+
+  it('keeps a copy that has come into use since the preview, or that the caller only names', async () => {
+    const { succeed, cluster, disks } = await openMovedShop()
+    await succeed('move --yes --leave-data db m2')
+    await succeed('unload db')
+    const copies = ['/var/lib/shop', '/etc'].map((path) => ({ data: place, path }))
+    expect(await cluster.wait(cluster.client.removeDataCopies({ machineId: second, copies }))).toMatchObject([
+      { path: '/var/lib/shop', usedBy: ['db.service'] },
+    ])
+    expect(disks()[1]).toEqual([place])
+  })
+
+  it('names a copy on a machine that does not answer, and fails', async () => {
+    const { run, cluster, world } = await openMovedShop()
+    await cluster.powerOff(1)
+    await advance(world, 30_000)
+    expect(await run('data remove --yes db m2')).toMatchObject({
+      exit: 1,
+      output: expect.stringMatching(/Keeps \/var\/lib\/shop on m2 .*does not answer/),
+    })
+  })
+
+  it('finds the data of a destroyed application, and then frees its home', async () => {
+    const { succeed, disks, cluster } = await openMovedShop()
+    await succeed('destroy --yes --have-backup-password shop/')
+    expect(await succeed('data list shop/')).toContain('shop/: no unit uses /var/lib/shop on m3 (4B')
+    const ops = createFleetOps(cluster.client, { clock: cluster.clock })
+    expect(await cluster.wait(ops.listUnusedData('shop'))).toHaveLength(3)
+    expect(await cluster.wait(ops.removeData('shop/'))).toHaveLength(3)
+    expect([disks(), await cluster.client.listHomes()]).toMatchObject([[[], [], []], { homes: [] }])
+  })
+
+  it('is part of destroy --data, which keeps a path that was there before', async () => {
+    const shop = await openShop({ 'db.service': unsaved })
+    const { world, disk, run, succeed } = shop
+    disk.set('path:/srv/films', 'reel')
+    world.files.set('shop/db.service', unsaved.replace('Restart', 'ReadWritePaths=/srv/films\nRestart'))
+    await succeed('apply --yes shop/')
+    expect((await run('destroy --data db')).exit).toBe(2)
+    expect(await succeed('destroy --dry-run --data --have-backup-password shop/')).toMatchInlineSnapshot(`
+      "Destroys db.service
+      Deletes the history of shop: 2 revisions
+      Deletes the secret shop/restic.env
+      Deletes /var/lib/shop on m2 (4B, state:shop of db.service)
+      Keeps /srv/films on m2 (4B, path:/srv/films of db.service): it had files before any unit named it
+      Nothing done: this is a dry run
+      "
+    `)
+    expect((await run('destroy --yes --data --have-backup-password shop/')).exit).toBe(1)
+    expect([...disk.keys()]).toEqual(['path:/srv/films'])
+    disk.clear()
+    await succeed('data remove --yes shop/')
+    expect(await succeed('data list')).not.toContain('no unit uses')
+  })
+
+  it('is an option of destroy in the SDK', async () => {
+    const { cluster, disks } = await openMovedShop()
+    const ops = createFleetOps(cluster.client, { clock: cluster.clock })
+    await cluster.wait(ops.destroy('shop/', { removesData: true, hasBackupPassword: true }))
+    expect(disks()).toEqual([[], [], []])
+  })
+})

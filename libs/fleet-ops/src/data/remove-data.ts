@@ -1,0 +1,84 @@
+/** Deletes the copies of data that no unit uses, and puts copies into words. Machines are named by their full ID. */
+
+import { type FleetDataCopy, isFleetApiError } from '@cluster/fleet-api'
+import { groupBy } from '@cluster/prelude'
+import type { OpsContext } from '../context.ts'
+import { FleetOpsError } from '../errors.ts'
+import { formatBytes } from './backups.ts'
+
+/** What a removal has done. Each of `kept` has `usedBy` or an `obstacle`. */
+export type DataRemoval = { readonly removed: readonly FleetDataCopy[]; readonly kept: readonly FleetDataCopy[] }
+
+/** Whether the machine would delete the copy now. */
+export const isRemovable = ({ usedBy, obstacle }: FleetDataCopy): boolean =>
+  usedBy.length === 0 && obstacle === undefined
+
+/** The unused copies of a unit, an application or a place, on one machine or on all. @throws FleetApiError */
+export async function findUnusedCopies({ fleet, signal }: OpsContext, of: string, machineId?: string) {
+  const copies = await fleet.listDataCopies({ of }, signal)
+  return copies.filter((copy) => machineId === undefined || copy.machineId === machineId)
+}
+
+/** All copies of an application, as they will be once its units are destroyed. @throws FleetApiError */
+export async function findApplicationCopies(
+  { fleet, signal }: OpsContext,
+  application: string,
+  units: readonly string[],
+) {
+  const copies = await fleet.listDataCopies({ of: `${application}/`, includesUsed: true }, signal)
+  return copies.map((copy): FleetDataCopy => ({ ...copy, usedBy: copy.usedBy.filter((unit) => !units.includes(unit)) }))
+}
+
+/** Fails unless the caller may delete these copies, so that an application is not destroyed in vain. @throws FleetApiError */
+export async function requireRemovalRight(
+  { fleet, signal }: OpsContext,
+  [first]: readonly FleetDataCopy[],
+): Promise<void> {
+  if (first !== undefined) await fleet.removeDataCopies({ machineId: first.machineId, copies: [] }, signal)
+}
+
+/** Deletes exactly these copies. Each machine checks again that no unit uses them. @throws FleetApiError */
+export async function removeCopies(
+  { fleet, signal }: OpsContext,
+  copies: readonly FleetDataCopy[],
+): Promise<DataRemoval> {
+  const kept = copies.filter((copy) => !isRemovable(copy))
+  const removed: FleetDataCopy[] = []
+  for (const [machineId, own] of groupBy(copies.filter(isRemovable), (copy) => copy.machineId)) {
+    const request = { machineId, copies: own.map(({ data, path }) => ({ data, path })) }
+    const left = await fleet.removeDataCopies(request, signal).catch((error: unknown) => {
+      const answer = isFleetApiError(error) ? error.answer : undefined
+      if (answer?.status !== 409) throw error
+      return own.map((copy) => ({ ...copy, obstacle: answer.message }))
+    })
+    kept.push(...left)
+    removed.push(...own.filter(({ path }) => !left.some((copy) => copy.path === path)))
+  }
+  return { removed, kept }
+}
+
+/** The copies that are gone. @throws FleetOpsError `fleet-ops/data-kept` */
+export function requireRemoved({ removed, kept }: DataRemoval): readonly FleetDataCopy[] {
+  const [first] = kept
+  if (first === undefined) return removed
+  const message = [`${kept.length} of ${kept.length + removed.length} copies stay`, ...kept.map(describeKeptCopy)].join(
+    '\n  ',
+  )
+  throw new FleetOpsError('fleet-ops/data-kept', message, { unit: first.unit, machineId: first.machineId })
+}
+
+/** `/var/lib/shop on ID (1.5G, state:shop of db.service)` */
+export function describeStoredCopy({ path, machineId, bytes, data, kind, unit }: FleetDataCopy): string {
+  const size = bytes === undefined ? 'size unknown' : formatBytes(bytes)
+  return `${path} on ${machineId} (${size}, ${data} of ${unit}${kind === 'place' ? '' : ' before a restore'})`
+}
+
+/** Why a copy stays. */
+export function describeKeptCopy(copy: FleetDataCopy): string {
+  const reason = copy.usedBy.length > 0 ? `${copy.usedBy.join(', ')} uses it` : copy.obstacle
+  return `Keeps ${describeStoredCopy(copy)}: ${reason}`
+}
+
+/** The lines of a preview. */
+export const describeRemovalOf = (copies: readonly FleetDataCopy[]): readonly string[] =>
+  copies.map((copy) => (isRemovable(copy) ? `Deletes ${describeStoredCopy(copy)}` : describeKeptCopy(copy)))

@@ -1,0 +1,99 @@
+/** `data remove` on real files. */
+import { existsSync, symlinkSync } from 'node:fs'
+import type { CopyTask, InventoryEntry } from '@cluster/rollout'
+import type { DataPlace } from '@cluster/unit-file/internal'
+import { expect, it } from 'vitest'
+import { runCopyTask } from '../src/index.ts'
+import { createWorld, type Machine } from './world.ts'
+
+const state = (name: string): DataPlace => ({ kind: 'state', name })
+const path = (path: string): DataPlace => ({ kind: 'path', path })
+const volume: DataPlace = { kind: 'volume', name: 'db', engine: 'docker', client: 'docker' }
+
+/** Asks for the deletion of all that the machine lists for an entry, and of `more`. Gives what stays. */
+async function removeAll(
+  machine: Machine,
+  entry: InventoryEntry,
+  used: readonly DataPlace[] = [],
+  more: readonly string[] = [],
+) {
+  const task: CopyTask = {
+    entries: [entry],
+    inUse: used.map((place) => ({ unit: 'other.service', place })),
+    remove: [],
+  }
+  const { copies } = await runCopyTask(machine.context(), task)
+  return (await runCopyTask(machine.context(), { ...task, remove: [...copies.map((copy) => copy.path), ...more] }))
+    .copies
+}
+
+it('lists a place and what restores have set aside, with their sizes, and deletes only the paths that are named', async () => {
+  const names = ['db', 'db.before-restore', 'db.before-restore.1', 'db.before-restore-mine', 'db2']
+  const machine = createWorld().machine(
+    'm1',
+    Object.fromEntries(names.map((name) => [`/var/lib/${name}/rows`, 'x'.repeat(9000)])),
+  )
+  const task = { entries: [{ place: state('db') }], inUse: [], remove: ['/var/lib/db.before-restore', '/var/lib/db2'] }
+  const { copies } = await runCopyTask(machine.context(), task)
+  expect(copies.map(({ path, bytes = 0 }) => [path, bytes >= 9000])).toEqual([
+    ['/var/lib/db.before-restore.1', true],
+    ['/var/lib/db', true],
+  ])
+  expect(await removeAll(machine, { place: state('db') })).toEqual([])
+  expect(Object.keys(machine.read('/var/lib')).sort()).toEqual(['db.before-restore-mine/rows', 'db2/rows'])
+})
+
+it.each([
+  ['the same place', state('db')],
+  ['a directory inside it', state('db/uploads')],
+  ["root's link to it", path('/srv/link')],
+])('keeps a place of which a unit uses %s, but not what a restore has set aside', async (_, used) => {
+  const machine = createWorld().machine('m1', {
+    '/var/lib/db/uploads/a': '',
+    '/var/lib/db.before-restore/a': '',
+    '/srv/': '',
+  })
+  symlinkSync(machine.path('/var/lib/db'), machine.path('/srv/link'))
+  expect(await removeAll(machine, { place: state('db') }, [used])).toMatchObject([{ usedBy: ['other.service'] }])
+  expect(Object.keys(machine.read('/var/lib'))).toEqual(['db/uploads/a'])
+})
+
+it('keeps what a restore has set aside while a unit uses that', async () => {
+  const machine = createWorld().machine('m1', { '/var/lib/db.before-restore/a': '' })
+  await removeAll(machine, { place: state('db') }, [state('db.before-restore')])
+  expect(machine.read('/var/lib')).toEqual({ 'db.before-restore/a': '' })
+})
+
+it.each<[string, InventoryEntry, RegExp]>([
+  ['/home', { place: path('/home') }, /operating system/],
+  ['/etc/ssh', { place: path('/etc/ssh') }, /operating system/],
+  ['/var/lib/dpkg', { place: state('dpkg') }, /operating system/],
+  ['/srv/films', { place: path('/srv/films'), isForeign: true }, /before any unit named it/],
+  ['/srv/nfs/a', { place: path('/srv/nfs/a') }, /network file system/],
+  ['/srv/outer', { place: path('/srv/outer') }, /mounted inside/],
+  ['/srv/bound', { place: volume }, /only binds/],
+])('keeps %s, which a unit only names', async (directory, entry, obstacle) => {
+  const machine = createWorld().machine('m1', { [`${directory}/file`]: '' })
+  machine.mount('/srv/nfs', 'nfs4')
+  machine.mount('/srv/outer/disk')
+  machine.volumes.set('db', { kind: 'directory', path: machine.path('/srv/bound') })
+  expect(await removeAll(machine, entry)).toMatchObject([{ obstacle: expect.stringMatching(obstacle) }])
+  expect(machine.read(directory)).toEqual({ file: '' })
+})
+
+it('follows no link in a place or beside it', async () => {
+  const machine = createWorld().machine('m1', { '/var/lib/db/': '', '/srv/other/file': '' })
+  for (const link of ['/var/lib/db/link', '/var/lib/db.before-restore'])
+    symlinkSync(machine.path('/srv/other'), machine.path(link))
+  expect(await removeAll(machine, { place: state('db') })).toEqual([])
+  expect([existsSync(machine.path('/var/lib/db')), machine.read('/srv')]).toEqual([false, { 'other/file': '' }])
+})
+
+it('empties a mount point, and deletes a volume and the directory of a dynamic user', async () => {
+  const files = { '/srv/db/rows': '', '/srv/db/.fleet.before-restore/rows': '', '/var/lib/private/db/rows': '' }
+  const machine = createWorld().machine('m1', files)
+  machine.mount('/srv/db')
+  machine.write({ [`${machine.addVolume('db')}/rows`]: '' })
+  for (const place of [path('/srv/db'), state('db'), volume]) expect(await removeAll(machine, { place })).toEqual([])
+  expect([machine.read('/'), existsSync(machine.path('/srv/db')), machine.volumes.size]).toEqual([{}, true, 0])
+})

@@ -1,0 +1,306 @@
+/**
+ * Keeps this machine's inventory: the places that its units have had, and which of them have had files. The unit manager
+ * then refuses to start a unit without them. The inventory is in the store, so it outlives every disk of the machine.
+ * See docs/decisions/060-data-inventory.md.
+ */
+import { createKeyedSerialQueue, createTrigger } from '@cluster/prelude'
+import {
+  type BackupSet,
+  type CopyResult,
+  type CopyTask,
+  copyResultSchema,
+  type DataInventory,
+  type InventoryEntry,
+  isTransferring,
+} from '@cluster/rollout'
+import { type DataPlace, dataKey, dataName, describeUnit, readOptionsOrEmpty } from '@cluster/unit-file/internal'
+import { findGuardedPlaces, hasEnded, pathOfPlace, type UnitManager } from '@cluster/unit-manager'
+import * as v from 'valibot'
+import { FleetError } from '../errors.ts'
+import { runReconcileLoop } from '../reconcile-loop.ts'
+import { backupRecordOf } from '../registry/backup-records.ts'
+import { withTimeLimit } from '../time-limit.ts'
+import type { AgentContext } from './context.ts'
+
+export type DataInventoryKeeper = ReturnType<typeof createDataInventory>
+
+type Options = Pick<
+  AgentContext,
+  'units' | 'dataJobs' | 'registry' | 'observed' | 'runtimeCache' | 'here' | 'events' | 'clock' | 'random'
+>
+
+/** A place of a loaded unit. `isData` is false for a path of `CreateHostPath=` that the unit only reads. */
+type Use = { readonly place: DataPlace; readonly isData: boolean; readonly isGuarded: boolean }
+
+/** When a place without files was last inspected, what its units did then, and since when. */
+type Inspection = { readonly atMs: number; readonly runs: string; readonly runsSinceMs: number }
+
+/** The keys of some entries, and the places that the member knows to be in use here. */
+type CopyQuery = Pick<CopyTask, 'inUse'> & { readonly data: readonly string[] }
+
+const inspectionTimeoutMs = 30_000
+/** A load holds up the agent's round. */
+const loadTimeoutMs = 10_000
+/** A program usually writes its first file right after its start, so the interval grows with the age of the run. */
+const inspectionIntervalMs = (ageMs: number): number => Math.min(60_000, Math.max(1000, ageMs / 20))
+/** An operator can give data up without a start of its unit, so the inventory is read this often after a refusal. */
+const refusalPollMs = 2000
+const idleMs = 3_600_000
+
+function usesOf(name: string, text: string): readonly Use[] {
+  if (!name.endsWith('.service')) return []
+  const options = readOptionsOrEmpty(text)
+  const [data, guarded] = [describeUnit({ name, options }).data.places, findGuardedPlaces(name, options)]
+  const isAmong = (places: readonly DataPlace[], key: string) => places.some((each) => dataKey(each) === key)
+  const places = new Map([...guarded, ...data].map((place) => [dataKey(place), place]))
+  return Array.from(places, ([key, place]) => ({ place, isData: isAmong(data, key), isGuarded: isAmong(guarded, key) }))
+}
+
+export function createDataInventory(options: Options) {
+  const { units, dataJobs, registry, observed, runtimeCache, here, events, clock, random } = options
+  const { dataGuard } = units
+  const key = registry.agent.keys.dataInventory(here.machine)
+  const trigger = createTrigger(clock)
+  const enqueue = createKeyedSerialQueue()
+  const loaded = new Map<string, readonly Use[]>()
+  const inspections = new Map<string, Inspection>()
+  /** The entries as of the last read, with the changes since; `undefined` before the first read. */
+  let entries: Map<string, InventoryEntry> | undefined
+  /** The changes that the store does not have yet. They apply to its entries, because the API changes those too. */
+  let changes: ((entries: Map<string, InventoryEntry>) => void)[] = []
+  /** The copies that are being deleted. A unit with data is loaded only afterwards. */
+  let removal: Promise<unknown> = Promise.resolve()
+  observed.onChange(({ resync, keys }) => {
+    if (loaded.size > 0 && (resync || keys.some(({ kind }) => kind === 'backup'))) trigger.notify()
+  })
+
+  function change(place: DataPlace, fields: Partial<InventoryEntry> | undefined): void {
+    const apply = (all: Map<string, InventoryEntry>): void => {
+      if (fields === undefined) all.delete(dataKey(place))
+      else all.set(dataKey(place), { ...all.get(dataKey(place)), ...fields, place })
+    }
+    changes.push(apply)
+    if (entries !== undefined) apply(entries)
+  }
+
+  async function read(signal?: AbortSignal): Promise<DataInventory | undefined> {
+    const stored = await key.get(signal)
+    entries = new Map(stored?.entries.map((entry) => [dataKey(entry.place), entry]))
+    for (const apply of changes) apply(entries)
+    return stored
+  }
+  const refresh = (signal?: AbortSignal) => enqueue('store', () => read(signal))
+
+  const flush = (signal: AbortSignal): Promise<void> =>
+    enqueue('store', async () => {
+      while (changes.length > 0) {
+        const before = await read(signal)
+        const [count, all] = [changes.length, [...(entries?.values() ?? [])]]
+        const after = all.length === 0 ? undefined : { entries: all }
+        const isSame = JSON.stringify(before) === JSON.stringify(after)
+        if (isSame || (await key.swap(before, after, signal)) !== undefined) changes = changes.slice(count)
+      }
+    })
+
+  /** Tells the unit manager what a unit needs. What `BackupExclude=` leaves out does not come back with a restore. */
+  function expectData(name: string): void {
+    const view = observed.view()
+    const excluded = (view && backupRecordOf(view, name)?.record.set.excluded) ?? []
+    const guarded = loaded.get(name)?.filter(({ isGuarded }) => isGuarded) ?? []
+    const expected = guarded.flatMap(({ place }) => {
+      const entry = entries?.get(dataKey(place))
+      const [data, path] = [dataName(place), pathOfPlace(place) ?? entry?.path]
+      return entry?.hadFiles && path !== undefined && !excluded.includes(data) ? { data, path } : []
+    })
+    if (guarded.length > 0) dataGuard?.expect(name, expected)
+  }
+
+  const inspect = async (places: readonly DataPlace[], timeoutMs: number) =>
+    (places.length > 0 &&
+      (await withTimeLimit(clock, timeoutMs, async (limit) => dataGuard?.inspect(places, limit)))) ||
+    []
+
+  /** Adds the places of a unit. A path that is new to the inventory is inspected first, to learn whether it is the unit's. */
+  async function register(name: string): Promise<void> {
+    const uses = loaded.get(name) ?? []
+    const isNewPath = (place: DataPlace): boolean => place.kind === 'path' && !entries?.has(dataKey(place))
+    const paths = uses.map(({ place }) => place).filter(isNewPath)
+    const contents = await inspect(paths, loadTimeoutMs)
+    for (const [at, place] of paths.entries()) {
+      const { hasFiles } = contents[at] ?? {}
+      if (isNewPath(place))
+        change(place, { hadFiles: hasFiles || undefined, isForeign: hasFiles !== false || undefined })
+    }
+    const application = observed.view()?.records.owner.get(name)
+    for (const { place, isData } of uses) {
+      const entry = entries?.get(dataKey(place))
+      const isUser = (unit = '') => loaded.get(unit)?.some((use) => use.isData && dataKey(use.place) === dataKey(place))
+      const takesOver =
+        !isUser(entry?.unit) || (entry?.unit === name && (application ?? entry.application) !== entry.application)
+      if (isData && takesOver) change(place, { unit: name, application })
+      else if (entry === undefined) change(place, {})
+    }
+  }
+
+  /** Brings the unit's guard up to date. Without the store, the last reading holds; without one, the step fails. */
+  async function prepare(name: string): Promise<void> {
+    if (!loaded.get(name)?.length) return
+    await refresh().catch((error: unknown) => (entries === undefined ? Promise.reject(error) : undefined))
+    await register(name)
+    expectData(name)
+    for (const { place } of loaded.get(name) ?? []) inspections.delete(dataKey(place))
+    trigger.notify()
+  }
+
+  /** Inspects the places that have not had files, if that is due. Resolves to the time until the next one is. */
+  async function findNewFiles(): Promise<number> {
+    const [runtimes, nowMs] = [await runtimeCache.list(), clock.monotonicMs()]
+    const usersOf = (place: DataPlace) =>
+      [...loaded].flatMap(([name, uses]) => (uses.some((use) => dataKey(use.place) === dataKey(place)) ? name : []))
+    const due: InventoryEntry[] = []
+    let waitMs = idleMs
+    for (const [data, entry] of entries ?? []) {
+      if (entry.hadFiles) continue
+      const states = usersOf(entry.place).map((name) => runtimes.get(name))
+      const runs = states.map((state) => `${state?.invocationId} ${state?.activeState}`).join()
+      const last = inspections.get(data)
+      const runsSinceMs = last?.runs === runs ? last.runsSinceMs : nowMs
+      const isWritten = states.some((state) => !hasEnded(state?.activeState ?? 'inactive'))
+      if (last?.runs === runs && !isWritten) continue
+      const intervalMs = inspectionIntervalMs(nowMs - runsSinceMs)
+      const leftMs = last === undefined ? 0 : last.atMs + intervalMs - nowMs
+      waitMs = Math.min(waitMs, leftMs > 0 ? leftMs : intervalMs)
+      if (leftMs > 0) continue
+      inspections.set(data, { atMs: nowMs, runs, runsSinceMs })
+      due.push(entry)
+    }
+    const contents = await inspect(
+      due.map(({ place }) => place),
+      inspectionTimeoutMs,
+    )
+    for (const [at, { place, hasSetAside }] of due.entries()) {
+      const content = contents[at]
+      if (content?.hasFiles) change(place, { hadFiles: true, path: place.kind === 'volume' ? content.path : undefined })
+      else if (content !== undefined && !hasSetAside && usersOf(place).length === 0) change(place, undefined)
+    }
+    for (const data of inspections.keys())
+      if (entries?.get(data)?.hadFiles || !entries?.has(data)) inspections.delete(data)
+    return waitMs
+  }
+
+  /** Learns the places of the units that an earlier fleetd has loaded. */
+  async function adoptUnits(): Promise<void> {
+    for (const name of (await runtimeCache.list()).keys()) {
+      const text = loaded.has(name) || !name.endsWith('.service') ? undefined : await units.read(name)
+      if (text !== undefined && !loaded.has(name)) loaded.set(name, usesOf(name, text))
+    }
+  }
+
+  async function round(signal: AbortSignal): Promise<number> {
+    await adoptUnits()
+    const users = [...loaded].flatMap(([name, uses]) => (uses.length > 0 ? name : []))
+    if (users.length === 0 && entries === undefined) return idleMs
+    const isRefused = [...(await runtimeCache.list()).values()].some(({ missingData }) => missingData !== undefined)
+    if (entries === undefined || isRefused) await refresh(signal)
+    for (const name of users) await register(name)
+    const waitMs = await findNewFiles()
+    for (const name of users) expectData(name)
+    await flush(signal)
+    return isRefused ? Math.min(waitMs, refusalPollMs) : waitMs
+  }
+
+  /** The places of the units that this machine has, and of those whose data is on its way here. */
+  function placesInUse() {
+    const view = observed.view()
+    if (view === undefined) throw new FleetError('fleet/stream', 'its fleetd cannot read the store')
+    const placed = [...view.units.values()].filter(({ machine }) => machine === here.machine)
+    const arriving = [...view.records.backup.values()].filter(
+      ({ transfer }) => isTransferring(transfer) && transfer.to === here.machine,
+    )
+    return [
+      ...[...loaded].flatMap(([unit, uses]) => uses.map(({ place }) => ({ unit, place }))),
+      ...placed.flatMap(({ name, text }) => usesOf(name, text).map(({ place }) => ({ unit: name, place }))),
+      ...arriving.flatMap(({ set }) => set.places.map(({ place }) => ({ unit: set.unit, place }))),
+    ]
+  }
+
+  async function runCopyTask({ data, inUse }: CopyQuery, remove: readonly string[], signal: AbortSignal) {
+    if (dataJobs === undefined) throw new FleetError('fleet/stream', 'it runs its units without systemd')
+    await Promise.all([refresh(signal), adoptUnits()])
+    const asked = data.flatMap((each) => entries?.get(each) ?? []).filter(({ unit }) => unit !== undefined)
+    const task = { entries: asked, inUse: [...inUse, ...placesInUse()], remove }
+    return { asked, result: v.parse(copyResultSchema, await dataJobs.runCopyTask(task, signal)) }
+  }
+
+  async function removeCopies(query: CopyQuery, paths: readonly string[], signal: AbortSignal) {
+    const { asked, result } = await runCopyTask(query, paths, signal)
+    for (const { place } of asked) {
+      const kinds = result.copies.flatMap((copy) => (copy.data === dataKey(place) ? copy.kind : []))
+      if (!kinds.includes('place')) change(place, kinds.length === 0 ? undefined : { hadFiles: undefined })
+      else if (!kinds.includes('before-restore')) change(place, { hasSetAside: undefined })
+    }
+    trigger.notify()
+    await flush(signal)
+    return result
+  }
+
+  const guardedUnits: UnitManager = {
+    ...units,
+    async load(name, unit) {
+      const [before, uses] = [loaded.get(name), usesOf(name, unit.text)]
+      if (uses.length > 0 && !(await withTimeLimit(clock, loadTimeoutMs, () => removal.then(() => true))))
+        throw new FleetError('fleet/stream', 'copies of data are being deleted on this machine')
+      loaded.set(name, uses)
+      try {
+        await prepare(name)
+        await units.load(name, unit)
+      } catch (error) {
+        if (before === undefined) loaded.delete(name)
+        else loaded.set(name, before)
+        expectData(name)
+        throw error
+      }
+    },
+    start: (name) => (loaded.get(name)?.length ? prepare(name).then(() => units.start(name)) : units.start(name)),
+    restart: (name) => (loaded.get(name)?.length ? prepare(name).then(() => units.restart(name)) : units.restart(name)),
+    async unload(name) {
+      await units.unload(name)
+      loaded.delete(name)
+      trigger.notify()
+    },
+  }
+
+  return {
+    /** The unit manager for the agent. It sets what a unit expects before that unit can start. */
+    units: dataGuard === undefined ? units : guardedUnits,
+    /** Call this when a unit has changed. */
+    notify: trigger.notify,
+    /** Call this when a snapshot is in the places of a set. They are expected as the snapshot has them, also if empty. */
+    async noteRestore({ unit, application, places }: BackupSet, setAside: readonly string[], signal: AbortSignal) {
+      if (dataGuard === undefined) return
+      const contents = await inspect(
+        places.map(({ place }) => place),
+        inspectionTimeoutMs,
+      )
+      for (const [at, { place }] of places.entries()) {
+        const { hasFiles, path } = contents[at] ?? {}
+        const found = { hadFiles: hasFiles || undefined, path: place.kind === 'volume' ? path : undefined }
+        change(place, { unit, application, ...found, ...(setAside.length > 0 && { hasSetAside: true }) })
+      }
+      trigger.notify()
+      // The loop repeats a write that fails.
+      await flush(signal).catch(events.publishFailed)
+    },
+    /** The copies of these places, by their keys, with their sizes. @throws FleetError `fleet/stream`, KvError */
+    listCopies: async (query: CopyQuery, signal: AbortSignal): Promise<CopyResult> =>
+      (await runCopyTask(query, [], signal)).result,
+    /** Deletes those copies of these places that are at `paths`, and gives the ones that are left. Throws as `listCopies`. */
+    removeCopies(query: CopyQuery, paths: readonly string[], signal: AbortSignal): Promise<CopyResult> {
+      const removing = removal.then(() => removeCopies(query, paths, signal))
+      removal = removing.catch(() => undefined)
+      return removing
+    },
+    run: async (signal: AbortSignal): Promise<void> =>
+      dataGuard && (await runReconcileLoop({ trigger, round, onFailure: events.publishFailed, random }, signal)),
+  }
+}
