@@ -49,7 +49,7 @@ it('a restore keeps owners, pipes and whiteouts, and takes out devices, setuid b
 
 it('a verification needs no lock, finds a corrupt and a missing pack, and passes after the documented repair', async () => {
   const home = createWorld({ mode: 'live' }).machine('node1', { '/var/lib/db/': '' })
-  const real = { repository, clock, environmentFile: environmentOn(home) }
+  const real = { repository: realRestic, clock, environmentFile: environmentOn(home) }
   const restic = (script: string) => sh(home.root, `set -a; . ${real.environmentFile}; ${script}`)
   const verify = async ({ snapshot = { id: '', atMs: 0 } }: BackupResult) =>
     (await home.task({ action: 'verify', snapshot }, real)).failure
