@@ -17,7 +17,6 @@ const exit = { kind: 'exited', status: 0 } as const
 
 it.each<readonly [string, Partial<UnitRuntimeState>, string | undefined]>([
   ['was stopped', { invocationId: '1', exit, wasStopped: true }, 'paused'],
-  ['is about to start again', { invocationId: '2' }, 'paused'],
   ['has ended by itself', { invocationId: '1', exit }, undefined],
   ['has never run', {}, undefined],
 ])('during the pause of its backup, a unit that %s', (_, state, kind) => {
@@ -27,7 +26,6 @@ it.each<readonly [string, Partial<UnitRuntimeState>, string | undefined]>([
   ])
   const input = { view, runtimes, machine: 'm1' }
   expect(backupPauseOf({ ...input, pausing: new Set([job]) }, unit)?.kind).toBe(kind)
-  // A first start looks like a resumed one for an instant, and a missed backup runs just then.
   expect(backupPauseOf({ ...input, pausing: new Set() }, unit), 'before the pause').toBeUndefined()
 })
 

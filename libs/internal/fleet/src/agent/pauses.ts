@@ -82,10 +82,8 @@ export function backupPauseOf(
   const published = view.states.get(unit)?.get(machine)?.report?.reason
   const wasPaused = published?.kind === 'paused' && published.about === job
   if (!pausing.has(job) && !wasPaused) return undefined
-  const { activeState = '', wasStopped, exit, invocationId, job: own } = runtimes.get(unit) ?? {}
-  // As the queued start begins, systemd forgets how the last run has ended, an instant before the state changes.
-  const isResuming = exit === undefined && invocationId !== undefined
-  const isDown = activeState === 'deactivating' || (hasEnded(activeState) && (wasStopped === true || isResuming))
+  const { activeState = '', wasStopped, job: own } = runtimes.get(unit) ?? {}
+  const isDown = activeState === 'deactivating' || (hasEnded(activeState) && wasStopped === true)
   const isWanted = view.units.get(unit)?.targetState === 'launched' && own?.kind !== 'stop'
   return isDown && isWanted ? { kind: 'paused', text: 'is paused for its backup', about: job } : undefined
 }
