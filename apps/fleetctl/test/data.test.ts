@@ -418,6 +418,8 @@ it.each(['move --with-data db m3', 'data restore db'])(
     world.files.set('shop/sum.timer', '[Timer]\nOnCalendar=daily\n')
     await succeed('apply --yes shop/')
     const { systemd } = cluster.machine(0)
+    // No unit of the set serves then, so only the job calls for a step.
+    await succeed('stop --yes fleet-backup-db.timer')
     systemd.slowStart('sum.service')
     systemd.elapse('sum.timer')
     cluster.machine(1).failCheck('db.service', 'too many connections')
@@ -425,7 +427,12 @@ it.each(['move --with-data db m3', 'data restore db'])(
     expect(await succeed(`${line} --dry-run`)).toContain('The job sum.service is running on m1. The change waits')
     await shop.run(`${line} --yes --timeout 15`)
     expect((await backup())?.transfer?.phase).toBe('admission')
+    systemd.refuse('sum.timer')
+    systemd.activate('sum.timer')
     systemd.finishStart('sum.service')
+    await advance(world, 5000)
+    expect((await backup())?.transfer?.phase, 'while the timer cannot be stopped').toBe('admission')
+    systemd.allow('sum.timer')
     await until(async () => (await backup())?.transfer?.phase === 'done')
   },
 )

@@ -123,7 +123,7 @@ function observeBackup(
       const steps = records.steps.get(groupOf(unit))?.steps ?? []
       if (steps.some((step) => step.kind === 'transfer' && step.unit === unit && step.order === id)) return true
       // A unit that its backup has paused is about to serve again.
-      if (isServing(unit) || (isForced !== true && jobQueriesOf(view).runsStoppedWith(names).length > 0)) return false
+      if (isServing(unit) || (isForced !== true && needsHandshake(view, names))) return false
       // The companions stop too, and the step counts in their budgets.
       return isForced === true || !names.some((name) => hasBudget(name) && wouldBeInterrupted(name))
     },
@@ -146,6 +146,13 @@ function observeBackup(
           unitStatesOnLiveMachines(view, name).every((state) => state.machine === to),
       ),
   }
+}
+
+/** Whether a job of these units is running, or another one could start beside a unit that is active but not ready. */
+function needsHandshake(view: ClusterView, units: readonly string[]): boolean {
+  const { runsStoppedWith, concernsOtherJobs } = jobQueriesOf(view)
+  const active = units.filter((unit) => unitStatesOnLiveMachines(view, unit).some(isUnitRunning))
+  return runsStoppedWith(units).length > 0 || active.some((unit) => concernsOtherJobs(unit))
 }
 
 /** Whether the pause of a backup concerns units outside its set, and which run has its step. */
