@@ -131,8 +131,9 @@ it.each([
   ['was off', false, []],
   ['served during a forced restore', true, [{ code: 'diverged' }]],
 ])('after its boot, a former home that %s is reported accordingly', async (_title, isOn, expected) => {
-  const { world, succeed, silence, host, home, troubles } = await openShop()
+  const { world, cluster, succeed, silence, host, home, troubles } = await openShop()
   await silence()
+  home.backups.modifiedAtMs.set(place, cluster.clock.nowMs())
   host.isOn = isOn
   await succeed('data restore --yes --force db m3')
   await home.powerOff()
@@ -140,3 +141,18 @@ it.each([
   await advance(world, 10_000)
   expect(await troubles()).toMatchObject(expected)
 })
+
+it.each([false, true])(
+  'writes after the restore are found on the disk of a former home that has rebooted (slice: %s)',
+  async (isAgent) => {
+    const { world, cluster, succeed, silence, host, home, troubles } = await openShop({ isAgent })
+    await silence()
+    host.isOn = false
+    await succeed('data restore --yes db m3')
+    home.backups.modifiedAtMs.set(place, cluster.clock.nowMs())
+    await home.powerOff()
+    await home.start()
+    await advance(world, 10_000)
+    expect(await troubles()).toMatchObject([{ code: 'diverged', formerHome: second }])
+  },
+)

@@ -68,6 +68,7 @@ exec $bin/postgres -D $data -h '*' -k ''`,
 beforeAll(async () => {
   cluster = await openDataCluster(['postgresql-15'])
   await writeFiles(cluster, 'm1', files)
+  for (const machine of workers) await writeFiles(cluster, machine, { ask: files.ask })
   await sh('for each in store one two; do fleetctl secret set --yes $each/restic.env < $each.env; done')
 }, 900_000)
 afterAll(() => cluster?.[Symbol.asyncDispose]())
@@ -114,6 +115,20 @@ it('a database that serves on a silent machine is restored elsewhere only by for
   const problem = await untilStatusSays('db.service has two copies')
   await typeFrom(problem, 'move')
   expect(await ask(home, lastRow)).toBe('1\n')
+  expect((await attempt(cluster, 'fleetctl status')).output).not.toContain('two copies')
+}, 600_000)
+
+it('writes behind a partition are reported although the machine has rebooted since, until that copy is removed', async () => {
+  const home = await homeOf('db.service')
+  await sh('fleetctl data backup db')
+  await sh('ip route add blackhole 172.30.0.11/32', home)
+  await untilStatusSays('db.service waits')
+  expect(await sh('fleetctl data restore --yes db 2>&1')).toContain('it must be off')
+  await sh(`echo 'create table late (); checkpoint' | sh /home/ask ${home.slice(1)}`, otherThan(home))
+  await cluster.lab.kill(home)
+  await cluster.lab.boot(home)
+  await typeFrom(await untilStatusSays('db.service has two copies'), 'data remove')
+  await sh('test ! -e /var/lib/store', home)
   expect((await attempt(cluster, 'fleetctl status')).output).not.toContain('two copies')
 }, 600_000)
 

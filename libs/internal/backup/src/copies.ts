@@ -33,7 +33,10 @@ export async function runCopyTask(context: CopyContext, { entries, inUse, remove
   const endsAtMs = context.clock.monotonicMs() + measureMsMax
   const isLate = (): boolean => context.clock.monotonicMs() > endsAtMs
   return {
-    copies: left.map(({ place, real, ...copy }) => ({ bytes: real ? measure(real, isLate) : undefined, ...copy })),
+    copies: left.map(({ place, real, ...copy }) => ({
+      ...(real && measure(real, context.clock.nowMs(), isLate)),
+      ...copy,
+    })),
   }
 }
 
@@ -183,12 +186,13 @@ async function removeCopy({ volumes, host, signal }: CopyContext, { kind, place,
   if (isPathWithin(real, `${host.root}/var/lib/private`) && inspect(link)?.isSymbolicLink()) withEntry(link, unlinkSync)
 }
 
-/** The space on the disk; `undefined` if the time is up. */
-function measure(path: string, isLate: () => boolean): number | undefined {
-  let bytes = 0
+/** The space on the disk, unless the time is up, and the newest write that was found. A time after `nowMs` is no write. */
+function measure(path: string, nowMs: number, isLate: () => boolean): Pick<StoredCopy, 'bytes' | 'modifiedAtMs'> {
+  let [bytes, modifiedAtMs] = [0, 0]
   for (const { status } of walk(path, isRestoreEntry)) {
-    if (isLate()) return undefined
+    if (isLate()) return { modifiedAtMs }
     bytes += status.blocks * 512
+    if (status.mtimeMs <= nowMs) modifiedAtMs = Math.max(modifiedAtMs, Math.floor(status.mtimeMs))
   }
-  return bytes
+  return { bytes, modifiedAtMs }
 }

@@ -1,5 +1,5 @@
 /** `data remove` on real files. */
-import { existsSync, symlinkSync } from 'node:fs'
+import { existsSync, symlinkSync, utimesSync } from 'node:fs'
 import type { CopyTask, InventoryEntry } from '@cluster/rollout'
 import type { DataPlace } from '@cluster/unit-file/internal'
 import { expect, it } from 'vitest'
@@ -96,4 +96,14 @@ it('empties a mount point, and deletes a volume and the directory of a dynamic u
   machine.write({ [`${machine.addVolume('db')}/rows`]: '' })
   for (const place of [path('/srv/db'), state('db'), volume]) expect(await removeAll(machine, { place })).toEqual([])
   expect([machine.read('/'), existsSync(machine.path('/srv/db')), machine.volumes.size]).toEqual([{}, true, 0])
+})
+
+it('gives the time of the last write in a copy, and ignores a time in the future', async () => {
+  const machine = createWorld().machine('m1', { '/var/lib/db/rows': 'x', '/var/lib/db/future': 'x' })
+  const context = machine.context()
+  const now = Math.floor(context.clock.nowMs() / 1000)
+  for (const [name, seconds] of Object.entries({ '': now - 60, rows: now - 5, future: now + 60 }))
+    utimesSync(`${context.host.root}/var/lib/db/${name}`, seconds, seconds)
+  const { copies } = await runCopyTask(context, { entries: [{ place: state('db') }], inUse: [], remove: [] })
+  expect(copies).toMatchObject([{ modifiedAtMs: (now - 5) * 1000 }])
 })

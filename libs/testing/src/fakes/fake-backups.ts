@@ -27,6 +27,8 @@ export type FakeSnapshot = Snapshot & {
 export type FakeBackups = {
   /** The content of each place by its name, such as `state:shop`. A restore keeps the old one as `NAME.before-restore`. */
   readonly disk: Map<string, string>
+  /** When a program has last written a place. Whoever plays the program sets it. */
+  readonly modifiedAtMs: Map<string, number>
   /** The snapshots of all applications, oldest first. The machines of a cluster share it. */
   readonly repository: FakeSnapshot[]
   /** Makes an action on this machine fail, or never end, until its entry is deleted. `backup` is the service's run. */
@@ -58,6 +60,7 @@ const ownerOf = ({ application, instance = '' }: BackupSet): string => `${applic
 /** Creates the data of one machine. A run of a backup's service takes its snapshot when it has ended with success. */
 export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository: FakeSnapshot[] = []): FakeBackups {
   const { disk } = systemd
+  const modifiedAtMs = new Map<string, number>()
   const faults: FakeBackups['faults'] = new Map()
   const orders = new Map<string, BackupOrders>()
   const results = new Map<string, { readonly invocation: string; readonly result: BackupResult }>()
@@ -153,7 +156,7 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
       if (results.get(job)?.invocation !== invocation && activeState === 'inactive' && !wasStopped) finishRun(job)
       return results.get(job)?.result
     },
-    runCopyTask: async (task) => runFakeCopyTask(disk, task),
+    runCopyTask: async (task) => runFakeCopyTask(disk, modifiedAtMs, task),
     isPauseWanted: async (job) => wantedPauses.has(job),
     hasPauseBegun: async (job) => begunPauses.has(job),
     async run(_job, task, signal) {
@@ -173,6 +176,7 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
   }
   return {
     disk,
+    modifiedAtMs,
     repository,
     faults,
     orders,

@@ -41,7 +41,11 @@ export function createFakeDataGuard(disk: ReadonlyMap<string, string>, onChange:
 }
 
 /** Does what `fleet-data` does for a `CopyTask`. */
-export function runFakeCopyTask(disk: Map<string, string>, { entries, inUse, remove }: CopyTask): CopyResult {
+export function runFakeCopyTask(
+  disk: Map<string, string>,
+  modifiedAtMs: ReadonlyMap<string, number>,
+  { entries, inUse, remove }: CopyTask,
+): CopyResult {
   const copies = entries.flatMap(({ place, isForeign }) => {
     const [data, name, path] = [dataKey(place), dataName(place), pathOf(place)]
     const usedBy = [...new Set(inUse.flatMap((use) => (dataOverlaps(dataKey(use.place), data) ? use.unit : [])))]
@@ -51,7 +55,7 @@ export function runFakeCopyTask(disk: Map<string, string>, { entries, inUse, rem
       found.push([asideName(name), { data, kind: 'before-restore', path: asideName(path), usedBy: [] }])
     return found.flatMap(([key, copy]) => {
       if (!remove.includes(copy.path) || copy.obstacle !== undefined || copy.usedBy.length > 0)
-        return { ...copy, bytes: disk.get(key)?.length ?? 0 }
+        return { ...copy, bytes: disk.get(key)?.length ?? 0, modifiedAtMs: modifiedAtMs.get(key) }
       disk.delete(key)
       return []
     })

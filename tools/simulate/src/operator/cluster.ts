@@ -112,6 +112,7 @@ export function createCluster(
       backups: daemon.backups,
       directories: new Map(),
       disk: daemon.backups.disk,
+      modifiedAtMs: daemon.backups.modifiedAtMs,
       paused: new Set(),
       onSaved: (units) => onSaved(name, units),
       secretsOf: (text) =>

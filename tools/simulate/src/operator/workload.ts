@@ -12,6 +12,7 @@ export type WorkloadHost = {
   /** The machine's data directories and volumes, and what is in each, by the name of its place. */
   readonly directories: Map<string, DataDirectory>
   readonly disk: Map<string, string>
+  readonly modifiedAtMs: Map<string, number>
   /** The units that a backup keeps stopped now. */
   readonly paused: ReadonlySet<string>
   /** The values of the secrets that a unit with this text gets. */
@@ -67,6 +68,7 @@ export function spawnWorkload(
     process.written = `${how} by ${unit} of ${machine} at ${process.startMs}`
     data.written = process.written
     disk.set(place, process.written)
+    host.modifiedAtMs.set(place, clock.nowMs())
   }
   const listen = (): void => {
     if (process.terminatedMs !== undefined) return

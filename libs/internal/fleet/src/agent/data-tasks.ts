@@ -23,7 +23,7 @@ import {
   taskMachineOf,
   taskResultSchema,
 } from '@cluster/rollout'
-import { secretSetsDirectory } from '@cluster/unit-file/internal'
+import { dataKey, secretSetsDirectory } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import { runReconcileLoop } from '../reconcile-loop.ts'
@@ -68,6 +68,8 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
   const { dataJobs, observed, runtimeCache, secretSets, registry, registration, here, events, clock, random } = context
   const trigger = createTrigger(clock)
   const tracked = new Map<string, Tracked>()
+  /** For each set, the time of the restore whose left copy this fleetd has inspected. */
+  const inspected = new Map<string, number>()
   observed.onChange(({ keys, resync }, { records }) => {
     const matters = resync || keys.some(({ kind }) => kind === 'backup' || kind === 'target')
     if (matters && records.backup.size + tracked.size > 0) trigger.notify()
@@ -197,6 +199,30 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     return state.run.result?.endedAtMs === record.lastRun?.endedAtMs ? undefined : state.run.result
   }
 
+  function noteDivergence(job: string): void {
+    getOrCreate(tracked, job, (): Tracked => ({ orders: '' })).hasDiverged = true
+    trigger.notify()
+  }
+
+  /** Looks once for writes after the restore in a copy that is left here. A unit may have run, and have ended since. */
+  function inspectLeftCopy(job: string, { set, copies }: BackupRecord, signal: AbortSignal): void {
+    const left = copies.find(
+      ({ machine, wasSilent, hasDiverged }) => machine === here.machine && wasSilent && !hasDiverged,
+    )
+    if (left === undefined || inspected.get(job) === left.atMs) return
+    inspected.set(job, left.atMs)
+    context.inventory.listCopies({ data: set.places.map(({ place }) => dataKey(place)), inUse: [] }, signal).then(
+      (found) => {
+        if (found.copies.some(({ kind, modifiedAtMs = 0 }) => kind === 'place' && modifiedAtMs > left.atMs))
+          noteDivergence(job)
+      },
+      (error: unknown) => {
+        inspected.delete(job)
+        events.publishFailed(error)
+      },
+    )
+  }
+
   async function publish(job: string, state: Tracked, report: DataReport, signal: AbortSignal): Promise<void> {
     const key = registry.agent.keys.dataReport(job, here.machine)
     const [text, atMs] = [JSON.stringify(report), clock.monotonicMs()]
@@ -218,6 +244,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     let [isPolling, isBackingUp] = [false, false]
     for (const job of new Set([...view.records.backup.keys(), ...tracked.keys()])) {
       const record = view.records.backup.get(job)
+      if (record !== undefined) inspectLeftCopy(job, record, signal)
       // An earlier fleetd may have left orders, and a result that must not outlive the service.
       const state: Tracked = tracked.get(job) ?? { orders: runtimes.has(job) ? '' : undefined }
       tracked.set(job, state)
@@ -230,8 +257,8 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       isPolling ||= mayAsk
       isBackingUp ||= isHere && activeState === 'activating'
       const pause = mayAsk && (await dataJobs?.isPauseWanted(job)) ? invocationId : undefined
-      await publish(job, state, { run, pause, hasDiverged: state.hasDiverged, task, verification }, signal)
       if (record === undefined || !mayDivergeOn(record, here.machine)) state.hasDiverged = undefined
+      await publish(job, state, { run, pause, hasDiverged: state.hasDiverged, task, verification }, signal)
       if (!isHere && !isTransferring(record?.transfer) && !state.verification && !state.hasDiverged) tracked.delete(job)
     }
     if (isPolling || isBackingUp) return isPolling ? pausePollMs : resultPollMs
@@ -244,9 +271,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       for (const [job, record] of view.records.backup) {
         const isStray = (unit: string): boolean =>
           !hasEnded(runtimes.get(unit)?.activeState ?? 'inactive') && view.units.get(unit)?.machine !== here.machine
-        if (!mayDivergeOn(record, here.machine) || !record.set.writers.some(isStray)) continue
-        getOrCreate(tracked, job, (): Tracked => ({ orders: '' })).hasDiverged = true
-        trigger.notify()
+        if (mayDivergeOn(record, here.machine) && record.set.writers.some(isStray)) noteDivergence(job)
       }
     },
     /** Call this when a unit or the result of its health check has changed. */

@@ -116,7 +116,15 @@ const toCopies = (machineId: string, entries: readonly InventoryEntry[], copies:
   entries.flatMap(({ place, unit = '', application }) =>
     copies
       .filter(({ data }) => data === dataKey(place))
-      .map((copy): FleetDataCopy => ({ ...copy, machineId, unit, application, usedBy: [...copy.usedBy] })),
+      .map(
+        ({ modifiedAtMs, ...copy }): FleetDataCopy => ({
+          ...copy,
+          machineId,
+          unit,
+          application,
+          usedBy: [...copy.usedBy],
+        }),
+      ),
   )
 
 /** What the inventory says about a machine that cannot be asked. */

@@ -46,6 +46,8 @@ const storedCopySchema = v.object({
   path: line,
   /** The space that it takes on the disk. Absent if it was not measured in time. */
   bytes: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0))),
+  /** The newest modification time of the files that were measured, in milliseconds since the Unix epoch. */
+  modifiedAtMs: v.optional(v.number()),
   /** The units whose places overlap it. */
   usedBy: v.pipe(v.array(line), v.maxLength(100)),
   /** Another reason why it is not deleted, as a clause. */

@@ -7,7 +7,14 @@
  */
 
 import { getOrCreate, groupBy, isClusterError } from '@cluster/prelude'
-import { groupOf, isPausedOn, isTransferring, knowsRepository, runningVerificationOf } from '@cluster/rollout'
+import {
+  groupOf,
+  isPausedOn,
+  isTransferring,
+  knowsRepository,
+  mayDivergeOn,
+  runningVerificationOf,
+} from '@cluster/rollout'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { ObservedCluster, RegistryChange } from '../../observed-cluster.ts'
 import { clusterVersionOf } from '../../registry/cluster-version.ts'
@@ -223,6 +230,8 @@ function assignmentsOf(view: ClusterView, changes: Changes): ReadonlyMap<string,
     const holders = [...set.units.map((name) => view.units.get(name)?.machine), runningVerificationOf(record)?.machine]
     // After a failed restore, other units with the same data stay stopped too.
     if (transfer?.from !== undefined && isPausedOn(transfer, transfer.from)) holders.push(transfer.from)
+    // A former home that was silent looks for writes after the restore.
+    holders.push(...record.copies.flatMap(({ machine }) => (mayDivergeOn(record, machine) ? machine : [])))
     for (const id of [...holders, ...(isTransferring(transfer) ? [transfer.from, transfer.to] : [])]) {
       const slice = slices.get(id ?? '')
       slice?.set(job, Math.max(slice.get(job) ?? 0, units.get(job) ?? since))
