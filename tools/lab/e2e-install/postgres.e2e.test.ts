@@ -144,6 +144,8 @@ it('a move after a restore loses no row, and its own snapshot can be restored', 
   const snapshot = await saving(await moveBlock())
   expect(await homeOf('db')).not.toBe(from)
   await expectEveryRow()
+  await sh(block('db:remove'))
+  await sh('test ! -e /var/lib/store', from)
   await restore(snapshot)
 })
 
@@ -193,6 +195,13 @@ it('the only unit can be renamed', async () => {
   await sh(block('db:rename'))
   await expectEveryRow()
   await untilSucceeds(cluster, 'm1', 'pg_isready -h main.cluster.internal')
+})
+
+it('after destroy --data, apply --restore brings the database back', async () => {
+  const snapshot = await saving('fleetctl data backup main')
+  await sh(block('db:destroy'))
+  for (const machine of workers) expect(await sh('ls /var/lib', machine)).not.toMatch(/^store/m)
+  await restore(snapshot, block('db:apply-restore'))
 })
 
 it('SQLite in a podman volume is backed up without a stop, verified, and restored on another machine', async () => {
