@@ -300,11 +300,9 @@ export const applicationProblem = renderedBy(({ code, application, unitProblems 
   if (code === 'failed-later')
     return text(`revision ${newest.number} has failed after its update`, haltedRemedy(application), failures)
   if (code === 'rolled-back') {
-    // A group that has data of the failed revision cannot stay with the good one, and `rollback` may refuse.
-    const remedy =
-      application.downgrades === undefined
-        ? fleetctl(`rollback ${name}/`, `apply a corrected version, or stay with revision ${good}`)
-        : haltedRemedy(application)
+    const remedy = application.isRollbackRefused
+      ? haltedRemedy(application)
+      : fleetctl(`rollback ${name}/`, `apply a corrected version, or stay with revision ${good}`)
     return text(`revision ${newest.number} failed, and was rolled back`, remedy, failures)
   }
   if (code === 'file-lost' || code === 'few-copies') {

@@ -210,9 +210,9 @@ const predicateOf = ({ state, wanted, newest, isStuck }: ApplicationStatus): str
   })[state]
 
 function adviceOf(application: ApplicationStatus): string | undefined {
-  const { state, good, wanted, downgrades } = application
+  const { state, good, wanted, isRollbackRefused } = application
   if (state === 'paused') return `The update is paused. Promote it to give revision ${wanted} to the other instances.`
-  if (state === 'rolled-back' && downgrades === undefined)
+  if (state === 'rolled-back' && !isRollbackRefused)
     return `Apply a corrected version, or stay with revision ${good}.`
   return state === 'halted' || state === 'rolled-back' || isFailingLater(application)
     ? `To go on, ${describeRemedy(haltedRemedy(application))}`

@@ -11,6 +11,7 @@ import {
   findDowngrades,
   groupOf,
   isLargeFile,
+  isGoodDataTakenOver,
   isWatched,
   keptAfterFailure,
   newestNumber,
@@ -216,6 +217,7 @@ function groupsLeftAhead(stored: StoredApplication, view: ClusterView) {
   return {
     kept: listed(keptAfterFailure(stored, units).map(({ group }) => group.name)),
     downgrades: listed(findDowngrades(stored, units, stored.application?.good ?? 0)),
+    isRollbackRefused: isGoodDataTakenOver(stored, units) || undefined,
   }
 }
 
