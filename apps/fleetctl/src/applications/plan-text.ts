@@ -100,6 +100,7 @@ function actionsOf(group: Group): readonly string[] {
     ...line(`restart${paceOf(group)}`, ({ change, restartsWith }) => change === 'restart' && !restartsWith),
     ...line(`restart with ${joinTruncated(causes, 3)}`, ({ restartsWith }) => restartsWith !== undefined),
     ...line(`reload${paceOf(group)}`, ({ change }) => change === 'reload'),
+    ...line('new version, from its next start', ({ change }) => change === 'load'),
     ...line('new settings, no restart', ({ change }) => change === 'settings'),
     ...line('start', ({ targetState }) => targetState === 'launched'),
     ...line('load, but do not start', ({ targetState }) => targetState === 'loaded'),

@@ -191,7 +191,7 @@ export const plan = wireObject({
       instances: v.array(
         v.object({
           unit: text,
-          change: v.picklist(['none', 'add', 'restart', 'reload', 'settings', 'remove']),
+          change: v.picklist(['none', 'add', 'restart', 'reload', 'load', 'settings', 'remove']),
           home: optionalText,
           dataOf: optionalText,
           leaves: v.optional(v.object({ data: v.array(text), machine: text })),

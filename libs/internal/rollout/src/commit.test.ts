@@ -425,6 +425,18 @@ describe('a plan', () => {
     expect(plan.groups.map(({ spare }) => spare)).toEqual([undefined, undefined, 'first'])
   })
 
+  it('restarts no job that is only loaded, and none in a rollback', () => {
+    const shop = createShop()
+    const jobs = (version: number) => {
+      const text = `[Service]\nType=oneshot\nExecStart=/bin/job ${version}\n`
+      return content(group('migrate.service', text), group('report.service', text, { targetState: 'loaded' }))
+    }
+    shop.deploy(jobs(1))
+    expect(changesOf(shop.plan(jobs(2)))).toEqual({ migrate: 'restart', report: 'load' })
+    shop.deploy(jobs(2))
+    expect(changesOf(shop.planOf(shop.rollback()))).toEqual({ migrate: 'load', report: 'load' })
+  })
+
   it('removes only what the application owns, and no spare', () => {
     const shop = createShop()
     shop.deploy(content(mail, web(1)))

@@ -21,6 +21,7 @@ import { type Proposal, wantedRevision } from './commit.ts'
 import type { BackupSet } from './data/backup-set.ts'
 import type { Refusal } from './facts/refusal.ts'
 import { findNameConflict, hasName, nameOfUnit } from './names.ts'
+import { isSkippedByRollback } from './planner/unit-text.ts'
 import type { FileEntry, Revision, RevisionGroup } from './revision.ts'
 import { groupInstances, type RevisionInstance, revisionInstances } from './revision-instances.ts'
 import { revisionSecrets } from './secret-binding.ts'
@@ -46,7 +47,8 @@ export type PlanCluster = {
   readonly homes: ReadonlyMap<string, string>
 }
 
-export type PlannedChange = UnitTextChange | 'add' | 'remove'
+/** `load`: the unit gets a text that would restart it, but is only loaded, or is a job in a rollback, and so does not run now. */
+export type PlannedChange = UnitTextChange | 'load' | 'add' | 'remove'
 
 /** What a proposal would do to one unit. */
 export type InstancePlan = {
@@ -161,7 +163,7 @@ export function planProposal(stored: StoredApplication, proposal: Proposal, clus
     (unlisted.get(group) ?? [])
       .filter((unit) => isOwn(unit) && (before.has(unit) || !isReplica(unit)))
       .map((unit) => ({ unit, change: 'remove', home: cluster.homes.get(unit) }))
-  const planInstance = createInstancePlanner(stored, before, cluster)
+  const planInstance = createInstancePlanner(stored, proposal, before, cluster)
   const kept = proposal.revision.groups.map((group): GroupPlan => {
     const instances = groupInstances(group, proposal.scale).map(planInstance)
     const count = proposal.scale[group.name] ?? (proposal.cause === undefined ? undefined : scaleBefore[group.name])
@@ -312,6 +314,7 @@ type Comparison = { readonly change: UnitTextChange; readonly isUnknown: boolean
 
 function createInstancePlanner(
   { name: application, revisions }: StoredApplication,
+  { cause }: Proposal,
   before: ReadonlyMap<string, RevisionInstance>,
   { units, owners, homes, stopped }: PlanCluster,
 ): (instance: RevisionInstance) => InstancePlan {
@@ -345,9 +348,12 @@ function createInstancePlanner(
     const isOwn = owners.get(unit) === application
     const isSameTarget = isOwn && before.get(unit)?.group.targetState === group.targetState
     const differs = found.targetState !== group.targetState
+    const isSkipped =
+      cause?.kind === 'rollback' && found.targetState === 'launched' && isSkippedByRollback(unit, { options: optionsOf(text) })
+    const isOnlyLoaded = group.targetState === 'loaded' || isSkipped
     return {
       unit,
-      change,
+      change: isOnlyLoaded && (change === 'restart' || change === 'reload') ? 'load' : change,
       home,
       isTakenOver: isOwn ? undefined : true,
       isStopped: isSameTarget && (differs ? found.targetState !== 'launched' : stopped.has(unit)) ? true : undefined,

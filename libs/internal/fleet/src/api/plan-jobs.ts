@@ -23,7 +23,7 @@ function unitsStoppedBy({ instances }: GroupPlan, { units }: ClusterView): reado
   const changed = instances.filter(({ unit, change, targetState }) => {
     // A job that is only loaded gets a new text without a restart.
     const isLaunched = units.get(unit)?.targetState === 'launched'
-    return isLaunched && (change === 'restart' || change === 'reload' || targetState === 'loaded')
+    return isLaunched && (['restart', 'reload', 'load'].includes(change) || targetState === 'loaded')
   })
   return [...removed, ...followers.map(({ name }) => name), ...changed.map(({ unit }) => unit)]
 }
