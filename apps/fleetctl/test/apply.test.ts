@@ -77,7 +77,7 @@ describe('apply', () => {
       mail.service on m2: ready with revision 1
       web@1.service on m3: ready with revision 1
       web@2.service on m1: ready with revision 1
-      shop: revision 1 is done; 4 of 4 ready
+      shop: revision 1 is done; 4 of 4 ready; watched until it has stayed up for five minutes
       "
     `)
     world.files.set('shop/shop.toml', 'tax = 19\n').delete('shop/mail.service')
@@ -104,7 +104,7 @@ describe('apply', () => {
       web@2.service on m1: passed
       web@3.service (spare) on m2: removed
       mail.service on m2: removed
-      shop: revision 2 is done; 3 of 3 ready
+      shop: revision 2 is done; 3 of 3 ready; watched until it has stayed up for five minutes
       "
     `)
     expect(running(world)).toEqual(['db db', 'web@1 web', 'web@2 web'])
@@ -145,7 +145,7 @@ describe('apply', () => {
         = db.service    unchanged
                         sticky on m1 (StateDirectory=shop)
         = web@.service  unchanged
-      shop: revision 2 is done; 3 of 3 ready
+      shop: revision 2 is done; 3 of 3 ready; watched until it has stayed up for five minutes
       "
     `)
   })

@@ -47,7 +47,7 @@ it('apply makes the first backup, and data list shows all data, with or without 
 
     cache.service on m2: ready with revision 1
     db.service on m2: ready with revision 1
-    shop: revision 1 is done; 4 of 4 ready
+    shop: revision 1 is done; 4 of 4 ready; watched until it has stayed up for five minutes
     db.service is backed up: snapshot 00000001 (6B)
       left out: state:media
     "

@@ -79,7 +79,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
   switch (kind) {
     case 'done':
       return [
-        `${revision}${status.state === 'done' ? ' is done' : ` (${status.state})`}; ${readyText(status)}`,
+        `${revision}${status.state === 'done' ? ' is done' : ` (${status.state})`}; ${readyText(status)}${newest.isWatched ? '; watched until it has stayed up for five minutes' : ''}`,
         ...renderPending(instancesOf(status).filter(isAbsent)),
         ...(isFailingLater(status)
           ? [
