@@ -16,7 +16,7 @@ import {
 } from './instances.ts'
 import { blockerIn, instancesOn, keysOf, openLedger, takeAway } from './ledger.ts'
 import { findOverlaps } from './overlap.ts'
-import { earliestAfter, type Round } from './round.ts'
+import { earliestAfter, nonEmpty, type Round } from './round.ts'
 import { stepKinds } from './step-kinds.ts'
 
 /** A step that an instance should take. `isForced`: instances that are unavailable already do not count, and running jobs are ended. */
@@ -78,7 +78,7 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     const { requests: asked, wait } = askToQuiesce(round, jobsInTheWay(round, candidate, interrupts), stored)
     requests.push(...asked)
     count += 1
-    const begun = interrupts.length === 0 ? step : { ...step, interrupts }
+    const begun = { ...step, interrupts: nonEmpty(interrupts) }
     // An acknowledgement takes a moment, so its candidate keeps its turn. A run may take hours, so the next one goes first.
     if (wait?.kind !== 'job') budgets.spend(hit, begun)
     if (wait === undefined) admitted.push({ ...candidate, step: begun })

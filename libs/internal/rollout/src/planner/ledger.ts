@@ -61,7 +61,7 @@ export function takeAway({ instances, away, inStep }: Ledger, { key, availabilit
 
 /** The instance of a scheduled unit, or that of a global unit on this machine. */
 export const instancesOn = ({ instances }: Ledger, unit: string, machine: string | undefined): readonly Instance[] =>
-  [instances.get(unit) ?? instances.get(`${unit}/${machine}`)].filter((instance) => instance !== undefined)
+  [instances.get(unit), instances.get(`${unit}/${machine}`)].filter((instance) => instance !== undefined)
 
 /** Why an instance of a ledger is away; `undefined` if the ledger has no such instance. */
 export function blockerIn(round: Round, { instances, inStep }: Ledger, key: string): Blocker | undefined {
