@@ -315,7 +315,10 @@ export const status = wireObject({
     'After a failure: the groups with data that go back to the good revision only if a rollback names them',
     optionalTexts,
   ),
-  isRollbackRefused: withOpenApiDescription('A rollback to the good revision is refused unless it names `downgrades`', flag),
+  isRollbackRefused: withOpenApiDescription(
+    'A rollback to the good revision is refused unless it names `downgrades`',
+    flag,
+  ),
   /** The large file of the target revision that the fewest members have, and why others cannot fetch it. */
   leastCopied: v.optional(
     v.object({ path: text, copies: count, failures: v.array(v.object({ machine: text, text })) }),

@@ -349,7 +349,9 @@ function createInstancePlanner(
     const isSameTarget = isOwn && before.get(unit)?.group.targetState === group.targetState
     const differs = found.targetState !== group.targetState
     const isSkipped =
-      cause?.kind === 'rollback' && found.targetState === 'launched' && isSkippedByRollback(unit, { options: optionsOf(text) })
+      cause?.kind === 'rollback' &&
+      found.targetState === 'launched' &&
+      isSkippedByRollback(unit, { options: optionsOf(text) })
     const isOnlyLoaded = group.targetState === 'loaded' || isSkipped
     return {
       unit,

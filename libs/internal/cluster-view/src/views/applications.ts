@@ -212,8 +212,7 @@ const predicateOf = ({ state, wanted, newest, isStuck }: ApplicationStatus): str
 function adviceOf(application: ApplicationStatus): string | undefined {
   const { state, good, wanted, isRollbackRefused } = application
   if (state === 'paused') return `The update is paused. Promote it to give revision ${wanted} to the other instances.`
-  if (state === 'rolled-back' && !isRollbackRefused)
-    return `Apply a corrected version, or stay with revision ${good}.`
+  if (state === 'rolled-back' && !isRollbackRefused) return `Apply a corrected version, or stay with revision ${good}.`
   return state === 'halted' || state === 'rolled-back' || isFailingLater(application)
     ? `To go on, ${describeRemedy(haltedRemedy(application))}`
     : undefined
