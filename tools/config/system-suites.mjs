@@ -135,6 +135,7 @@ export const systemSuites = [
     'data-claims',
     'data-faults',
     'data-loss',
+    'data-targets',
     'docker',
     'exec',
     'files',
