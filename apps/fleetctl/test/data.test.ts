@@ -275,7 +275,7 @@ it('apply --restore ends with the failure of its restore, and its remedy brings 
 
 it('no command deletes the password of the backups without --have-backup-password', async () => {
   const { run, succeed } = await openShop()
-  for (const name of ['a/a-first', 'a/restic.env']) await succeed(`secret set ${name}`, 'value')
+  for (const name of ['a/a-first', 'a/restic.env']) await succeed(`secret set ${name}`, 'KEY=value')
   const lines = [
     'destroy --yes shop/',
     'destroy --dry-run shop',

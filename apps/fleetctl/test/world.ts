@@ -77,6 +77,11 @@ export function worldAround(cluster: TestCluster, client = cluster.client): Worl
   const api = spyOnClient({
     ...client,
     readLog: (...args) => cluster.wait(client.readLog(...args)),
+    // It also waits for the machine that tries a new restic.env.
+    setSecrets(...args) {
+      const reply = client.setSecrets(...args)
+      return args[1].secrets.some(({ name }) => name === 'restic.env') ? cluster.wait(reply) : reply
+    },
     streamLogs(...args) {
       const events = client.streamLogs(...args)[Symbol.asyncIterator]()
       return { [Symbol.asyncIterator]: () => ({ next: () => cluster.wait(events.next()) }) }

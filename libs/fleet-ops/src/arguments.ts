@@ -144,7 +144,7 @@ export const methodParameters: Readonly<Record<keyof FleetOps, Parameters>> = {
   events: { name: is.optional(name), options: optionsOf(eventFilter) },
   followEvents: { name: is.optional(name), options: optionsOf(eventFilter) },
   createSecretKey: { options: optionsOf(read) },
-  setSecrets: { application, values: secrets, options: optionsOf({ ...forced, only: names }) },
+  setSecrets: { application, values: secrets, options: optionsOf({ ...forced, only: names, hasBackupPassword: flag }) },
   listSecrets: { application: is.optional(application), options: optionsOf(read) },
   removeSecret: { application, name: secretName, options: optionsOf({ ...read, hasBackupPassword: flag }) },
   status: { options: optionsOf(read) },

@@ -145,6 +145,7 @@ const programHints: { readonly [Kind in FleetRefusal['kind']]?: string } = {
   'missing-secret': 'give its value in the option secrets of apply, or with setSecrets',
   'no-key': 'call createSecretKey once, and keep the key that it returns',
   'deletes-backup-password': 'keep a copy of the secret restic.env, and pass hasBackupPassword',
+  'loses-backups': 'correct the value; or keep a copy of the old one, and call setSecrets with hasBackupPassword',
 }
 
 /** The error for one or more refusals. Its hint is that of the first. */

@@ -108,10 +108,11 @@ export type DestroyOptions = CallOptions<ApplicationEvent> &
   }
 
 /** The options of `setSecrets`. */
-export type SecretOptions = ScaleOptions & {
-  /** Only machines with these labels, each as `KEY=VALUE`, get the values. Default: as for the earlier values. */
-  readonly only?: readonly string[] | undefined
-}
+export type SecretOptions = ScaleOptions &
+  BackupPasswordOption & {
+    /** Only machines with these labels, each as `KEY=VALUE`, get the values. Default: as for the earlier values. */
+    readonly only?: readonly string[] | undefined
+  }
 
 /** The options of `drain`. */
 export type DrainOptions = CallOptions &

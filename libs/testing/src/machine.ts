@@ -144,7 +144,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
   const largeFiles = createMemoryLargeFiles()
   const age = { cipher: createFakeAgeCipher(`m${index}`), machineKey: fakeAgeKey(`m${index}`) }
   const secrets = createMemorySecretSets()
-  const backups = createFakeBackups(clock, systemd, options.repository)
+  const backups = createFakeBackups(clock, systemd, secrets.sets, options.repository)
   const failingChecks = new Map<string, string | undefined>()
   let { kv } = options
   let boot = 1

@@ -160,7 +160,7 @@ describe('a backup fails, and leaves no snapshot', () => {
     const setSecret = (password?: string) =>
       attempt(
         cluster,
-        `echo '${resticEnvironment('notes', password)}' > restic.env; fleetctl secret set --yes notes/restic.env < restic.env`,
+        `echo '${resticEnvironment('notes', password)}' > restic.env; fleetctl secret set --yes --have-backup-password notes/restic.env < restic.env`,
       )
     await setSecret('wrong')
     expect(await backUp()).toEqual(

@@ -137,6 +137,9 @@ const set = defineFleetSubcommand('secret', {
   flags: {
     anywhere: booleanFlag({ help: 'Remove the --only restriction of earlier values' }),
     fromFile: secretFileFlag('Give this secret the content of the file; may repeat'),
+    haveBackupPassword: booleanFlag({
+      help: 'Replace restic.env by one that does not read the backups: you have a copy, or need them no more',
+    }),
     only: repeatedFlag({
       placeholder: 'KEY=VALUE',
       help: 'Only for machines with this label from "machine label"; also applies to later values',
@@ -197,7 +200,7 @@ const login = defineFleetSubcommand('secret', {
 /** Asks, reads the values, stores them, and follows the update. Returns the exit code. */
 async function storeSecrets(
   context: FleetContext,
-  flags: FlagValues<typeof storeFlags>,
+  flags: FlagValues<typeof storeFlags> & { readonly haveBackupPassword?: boolean },
   { application, names, only }: { application: string; names: readonly string[]; only?: string[] | undefined },
   readValue: (name: string) => Promise<Uint8Array | undefined>,
 ): Promise<number> {
@@ -205,7 +208,8 @@ async function storeSecrets(
   const values = new Map<string, Uint8Array | undefined>()
   const send = (options?: { readonly isDryRun: true }) => {
     const secrets = names.map((name) => ({ name, base64: toBase64(options ? undefined : values.get(name)), only }))
-    const request = fleet.setSecrets(application, { secrets, ...options, isForced: flags.force }, signal)
+    const consent = { isForced: flags.force, hasBackupPassword: flags.haveBackupPassword || undefined }
+    const request = fleet.setSecrets(application, { secrets, ...options, ...consent }, signal)
     return askToChange(context, application, request, flags)
   }
   const ended = await confirm(context, flags, async () => {

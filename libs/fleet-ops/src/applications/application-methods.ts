@@ -98,11 +98,12 @@ export function createApplicationMethods(base: FilesContext) {
       return await requireFound(context, name, fleet.applicationHistory(name, signal))
     },
     createSecretKey: async ({ signal } = {}) => (await fleet.createSecretKey({}, signal)).key,
-    async setSecrets(typed, values, { signal, only, isForced, timeoutMs = defaultTimeoutMs, onEvent } = {}) {
+    async setSecrets(typed, values, options = {}) {
+      const { signal, only, isForced, hasBackupPassword, timeoutMs = defaultTimeoutMs, onEvent } = options
       const context = { ...base, signal }
       const application = withoutSlash(typed)
       const secrets = Object.entries(values).map(([name, value]) => ({ name, base64: encodeSecret(value), only }))
-      const stored = await fleet.setSecrets(application, { secrets, isForced }, signal)
+      const stored = await fleet.setSecrets(application, { secrets, isForced, hasBackupPassword }, signal)
       const goal = await findGoalOfSecrets(context, application, stored)
       if (goal !== undefined) await awaitUpdate(context, application, goal, { timeoutMs, onEvent })
     },

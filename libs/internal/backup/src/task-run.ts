@@ -1,5 +1,5 @@
-/** A verification, or one task of a move or a restore. */
-import type { DataTask, DataTaskResult } from '@cluster/rollout'
+/** A verification, the check of a new `restic.env`, or one task of a move or a restore. */
+import type { DataTask, DataTaskResult, Snapshot } from '@cluster/rollout'
 import * as v from 'valibot'
 import { DataFailureError } from './failure.ts'
 import { filesOf, readJson, writeJson } from './job-files.ts'
@@ -23,6 +23,7 @@ type Notes = Omit<v.InferOutput<typeof notesSchema>, 'paths'> & { paths?: readon
 /** Carries out a task. The units are down during `final` and `install`, so those call restic only for the data itself. */
 export async function runTask(context: DataContext, task: DataTask): Promise<DataTaskResult> {
   if (task.action === 'verify') return verifySnapshot(context, task.snapshot).then(() => ({ snapshot: task.snapshot }))
+  if (task.action === 'open') return await openRepository(context, task.snapshot)
   const path = filesOf(context).notes
   const stored = v.safeParse(notesSchema, readJson(path))
   const isOurs = stored.success && stored.output.transfer === task.id
@@ -32,9 +33,16 @@ export async function runTask(context: DataContext, task: DataTask): Promise<Dat
   return result
 }
 
+async function openRepository(context: DataContext, snapshot: Snapshot | undefined): Promise<DataTaskResult> {
+  const stored = await context.repository.list(context)
+  if (snapshot === undefined || stored.some(({ id }) => id === snapshot.id)) return { snapshot }
+  const text = `the repository lacks the last good backup, snapshot ${snapshot.id.slice(0, 8)}`
+  throw new DataFailureError({ kind: 'no-snapshot', text, hint: 'check RESTIC_REPOSITORY' })
+}
+
 async function carryOut(
   context: DataContext,
-  task: Exclude<DataTask, { action: 'verify' }>,
+  task: Exclude<DataTask, { action: 'open' | 'verify' }>,
   notes: Notes,
 ): Promise<DataTaskResult> {
   switch (task.action) {

@@ -52,3 +52,14 @@ it('a move brings a volume with what was written after the first pass', async ()
   await to.task({ action: 'install', snapshot })
   expect(to.read(directory)).toEqual({ a: 'early', b: 'late' })
 })
+
+it('a new restic.env passes only if its repository has the last good backup', async () => {
+  const home = createWorld().machine('node1', { '/var/lib/db/1': 'rows' })
+  const { snapshot } = await home.backup()
+  expect(await home.task({ action: 'open', snapshot })).toEqual({ snapshot })
+  const other = createWorld()
+  const open = async () => (await other.machine('node1').task({ action: 'open', snapshot })).failure?.kind
+  expect(await open()).toBe('no-repository')
+  other.repository.exists = true
+  expect(await open()).toBe('no-snapshot')
+})

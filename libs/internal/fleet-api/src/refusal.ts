@@ -61,6 +61,9 @@ const transferKind = v.picklist(['move', 'restore'])
 const transferFacts = [
   fact(['nothing-to-restore'], {}),
   fact(['deletes-backup-password', 'transfer-while-destroying'], { application: text }),
+  fact(['unlike-shell'], { lineNumber: count }),
+  // `machine` has tried the new restic.env, and `detail` quotes it. With `isOtherRepository`, the backups are not at that address.
+  fact(['loses-backups'], { application: text, machine: optionalText, detail: text, isOtherRepository: flag }),
   fact(['no-backup', 'no-snapshot-yet', 'no-transfer', 'data-arrived', 'no-way-back', 'all-data-excluded'], {
     unit: text,
   }),

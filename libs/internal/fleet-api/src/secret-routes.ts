@@ -10,6 +10,7 @@ import {
   singleFieldObject,
   wireObject,
   withOpenApiDescription,
+  withWireName,
 } from './wire.ts'
 
 const text = v.string()
@@ -66,6 +67,11 @@ const valueFields = {
     v.optional(v.pipe(v.array(onlyPair, invalidOnly), v.maxLength(16, invalidOnly))),
   ),
 }
+const mayLoseBackups = withWireName(
+  'haveBackupPassword',
+  v.optional(v.boolean()),
+  'Replace restic.env although the new value does not read the last good backup. It has no effect on a staged value',
+)
 const versionFields = {
   version: v.number(),
   isChanged: withOpenApiDescription('False if the secret had this value already', v.boolean()),
@@ -88,7 +94,7 @@ export const secretRoutes = {
     name: applicationName,
     isIdempotent: true,
     timeoutMs,
-    body: wireObject({ ...valueFields, isForced, isDryRun }, invalidSet),
+    body: wireObject({ ...valueFields, isForced, isDryRun, hasBackupPassword: mayLoseBackups }, invalidSet),
     reply: wireObject({
       ...versionFields,
       plan: withOpenApiDescription('Absent if no unit names the secret', v.optional(plan)),
@@ -113,6 +119,7 @@ export const secretRoutes = {
         ),
         isForced,
         isDryRun,
+        hasBackupPassword: mayLoseBackups,
       },
       invalidList,
     ),

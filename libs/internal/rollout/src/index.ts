@@ -72,8 +72,11 @@ export {
   mayDivergeOn,
   repositoryHostSchema,
   runningVerificationOf,
+  type SecretCheck,
+  secretCheckMs,
   type Transfer,
   taskMachineOf,
+  taskSecretsOf,
   transferPhases,
   type Verification,
   verificationStates,
@@ -128,6 +131,7 @@ export {
   verificationDueAtMs,
   withVerificationRequest,
 } from './data/plan-verification.ts'
+export { findLineUnlikeShell } from './data/shell-reading.ts'
 export { isEligibleMachine } from './eligibility.ts'
 export {
   describeRevisionCause,

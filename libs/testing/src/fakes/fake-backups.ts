@@ -20,6 +20,8 @@ import type { FakeSystemd } from './fake-systemd.ts'
 export type FakeSnapshot = Snapshot & {
   readonly owner: string
   readonly isComplete: boolean
+  /** `RESTIC_REPOSITORY` and `RESTIC_PASSWORD` when it was taken. Only the task `open` compares them. */
+  readonly access: { readonly address: string | undefined; readonly password: string | undefined }
   readonly places: ReadonlyMap<string, string>
 }
 
@@ -58,7 +60,12 @@ const taskMs = 1000
 const ownerOf = ({ application, instance = '' }: BackupSet): string => `${application}/${instance}`
 
 /** Creates the data of one machine. A run of a backup's service takes its snapshot when it has ended with success. */
-export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository: FakeSnapshot[] = []): FakeBackups {
+export function createFakeBackups(
+  clock: Clock,
+  systemd: FakeSystemd,
+  secretSets: ReadonlyMap<string, ReadonlyMap<string, Uint8Array>>,
+  repository: FakeSnapshot[] = [],
+): FakeBackups {
   const { disk } = systemd
   const modifiedAtMs = new Map<string, number>()
   const faults: FakeBackups['faults'] = new Map()
@@ -78,17 +85,39 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
       .filter(({ owner, places }) => owner === ownerOf(set) && namesOf(set).some((name) => places.has(name)))
       .reverse()
 
-  function save(set: BackupSet, isComplete: boolean): Snapshot {
+  /** @param source a path or a unit's text that names the set of `restic.env` */
+  function accessOf(source: string): FakeSnapshot['access'] {
+    const [, values] = [...secretSets].find(([sha256]) => source.includes(sha256)) ?? []
+    const text = new TextDecoder().decode(values?.get('restic.env'))
+    return { address: /RESTIC_REPOSITORY=(.*)/.exec(text)?.[1], password: /RESTIC_PASSWORD=(.*)/.exec(text)?.[1] }
+  }
+
+  function open({ set, environmentFile }: DataTask, snapshot: Snapshot | undefined): DataTaskResult {
+    const { address, password } = accessOf(environmentFile)
+    const there = repository.filter(
+      ({ owner, access }) => owner.startsWith(`${set.application}/`) && access.address === address,
+    )
+    if (there.length === 0) return { failure: { kind: 'no-repository', text: 'there is no repository' } }
+    const readable = there.filter(({ access }) => access.password === password)
+    if (readable.length === 0)
+      return { failure: { kind: 'wrong-password', text: `${password} does not open the repository` } }
+    const isFound = snapshot === undefined || readable.some(({ id }) => id === snapshot.id)
+    return isFound ? { snapshot } : { failure: { kind: 'no-snapshot', text: 'the repository has no such snapshot' } }
+  }
+
+  function save(set: BackupSet, isComplete: boolean, source: string): Snapshot {
     const places = new Map(namesOf(set).map((name) => [name, disk.get(name) ?? '']))
     const id = (repository.length + 1).toString(16).padStart(8, '0').padEnd(64, 'f')
     const snapshot = { id, atMs: Math.floor(clock.nowMs()), bytes: [...places.values()].join('').length }
-    repository.push({ ...snapshot, owner: ownerOf(set), isComplete, places })
+    repository.push({ ...snapshot, owner: ownerOf(set), isComplete, access: accessOf(source), places })
     return snapshot
   }
 
   function carryOut(task: DataTask): DataTaskResult {
     const { action, set } = task
-    if (action === 'live' || action === 'final') return { snapshot: save(set, action === 'final') }
+    if (task.action === 'open') return open(task, task.snapshot)
+    if (action === 'live' || action === 'final')
+      return { snapshot: save(set, action === 'final', task.environmentFile) }
     const wanted = task.action === 'stage' ? (task.wanted ?? '') : task.snapshot.id
     const found = snapshotsOf(set).find(
       ({ id, isComplete }) => id.startsWith(wanted) && (isComplete || action === 'check'),
@@ -118,12 +147,12 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
   function finishRun(job: string, failure?: DataFailure): BackupResult | undefined {
     const [set, invocation] = [orders.get(job)?.set, systemd.runtimeOf(job)?.invocationId]
     if (set === undefined || invocation === undefined) return undefined
-    const result = backUp(set, failure ?? faults.get('backup'))
+    const result = backUp(job, set, failure ?? faults.get('backup'))
     results.set(job, { invocation, result })
     return result
   }
 
-  function backUp(set: BackupSet, fault: DataFailure | 'hang' | undefined): BackupResult {
+  function backUp(job: string, set: BackupSet, fault: DataFailure | 'hang' | undefined): BackupResult {
     const endedAtMs = Math.floor(clock.nowMs())
     if (typeof fault === 'object') return { endedAtMs, failure: fault }
     const previous = snapshotsOf(set).find(({ isComplete }) => isComplete)
@@ -133,7 +162,7 @@ export function createFakeBackups(clock: Clock, systemd: FakeSystemd, repository
         endedAtMs,
         failure: { kind: 'place-empty', text: `${emptied} had files at the last backup, and has none now` },
       }
-    const snapshot = save(set, true)
+    const snapshot = save(set, true, systemd.textOf(job) ?? '')
     return {
       endedAtMs,
       snapshot,

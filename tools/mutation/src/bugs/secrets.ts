@@ -25,8 +25,8 @@ export const secretBugs: readonly PlantedBug[] = [
     about: 'the values of apply --secret hold although no revision was committed',
     promise: ['docs/secrets.md', 'they take effect with that revision, or not at all'],
     file: 'libs/internal/fleet/src/api/secret-commands.ts',
-    find: '(isStaged ? stageVersions : addVersions)',
-    replace: 'addVersions',
+    find: 'if (isWritten && !isStaged) await activateVersions',
+    replace: 'if (isWritten) await activateVersions',
     test: ['apps/fleetctl/test/secret.test.ts', 'that no commit names'],
   },
   {

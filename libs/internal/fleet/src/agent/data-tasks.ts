@@ -8,6 +8,7 @@ import {
   type BackupOrders,
   type BackupRecord,
   type BackupResult,
+  type BackupSet,
   backupResultSchema,
   backupSecretName,
   type DataFailure,
@@ -19,6 +20,7 @@ import {
   knowsRepository,
   mayDivergeOn,
   runningVerificationOf,
+  type Snapshot,
   type Transfer,
   taskMachineOf,
   taskResultSchema,
@@ -43,7 +45,8 @@ type Tracked = {
   /** The result of the service's last run, and the state of the service when it was read. */
   run?: { readonly state: string; readonly result: BackupResult | undefined } | undefined
   task?: Task | undefined
-  verification?: Omit<Task, 'phase'> | undefined
+  verification?: SideTask | undefined
+  secretCheck?: SideTask | undefined
   /** The invocations of the units when the final pass of this transfer began. */
   stopped?: { readonly id: string; readonly invocations: readonly string[] } | undefined
   /** A unit of the set was running on this former home. It is reported until the record has it. */
@@ -52,6 +55,12 @@ type Tracked = {
 }
 
 type Task = Pick<Transfer, 'id' | 'phase'> & { readonly stop: AbortController; result?: DataTaskResult }
+
+/** A task that belongs to no transfer. */
+type SideTask = Omit<Task, 'phase'>
+type SideAction =
+  | { readonly action: 'verify'; readonly snapshot: Snapshot }
+  | { readonly action: 'open'; readonly snapshot: Snapshot | undefined }
 
 /** A report expires, so it is written again until the leader has stored it. */
 const reportAgainMs = 60_000
@@ -143,6 +152,28 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     return state.task?.result && { id, phase, result: state.task.result }
   }
 
+  /** Starts the wanted task unless it has begun, and stops any other. */
+  function keepRunning(
+    before: SideTask | undefined,
+    job: string,
+    wanted:
+      | ({ readonly set: BackupSet; readonly id: string; readonly secret: Transfer['secret'] } & SideAction)
+      | undefined,
+  ): SideTask | undefined {
+    if (before?.id === wanted?.id) return before
+    before?.stop.abort()
+    if (wanted === undefined) return undefined
+    const { secret, ...task } = wanted
+    const begun: SideTask = { id: task.id, stop: new AbortController() }
+    void runTask(job, { ...task, environmentFile: environmentFileOf(secret) }, secret, begun.stop.signal).then(
+      (result) => {
+        begun.result = result
+        trigger.notify()
+      },
+    )
+    return begun
+  }
+
   /** Starts the verification that this machine has now, and stops any other. Returns its result. */
   function updateVerification(
     job: string,
@@ -151,28 +182,20 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
   ): DataReport['verification'] {
     const running = runningVerificationOf(record)
     const own = running?.machine === here.machine && !isTransferring(record?.transfer) ? running : undefined
-    if (state.verification?.id !== own?.id) {
-      state.verification?.stop.abort()
-      state.verification = undefined
-    }
-    if (record === undefined || own === undefined) return undefined
-    const { id, snapshot, secret } = own
-    if (state.verification === undefined) {
-      const begun: Omit<Task, 'phase'> = { id, stop: new AbortController() }
-      state.verification = begun
-      const task = {
-        id,
-        set: record.set,
-        environmentFile: environmentFileOf(secret),
-        action: 'verify',
-        snapshot,
-      } as const
-      void runTask(job, task, secret, begun.stop.signal).then((result) => {
-        begun.result = result
-        trigger.notify()
-      })
-    }
-    return state.verification.result && { id, result: state.verification.result }
+    const wanted = record && own && { set: record.set, id: own.id, secret: own.secret, snapshot: own.snapshot }
+    state.verification = keepRunning(state.verification, job, wanted && { ...wanted, action: 'verify' })
+    return state.verification?.result && { id: state.verification.id, result: state.verification.result }
+  }
+
+  /** Tries the new `restic.env` that the record names for this machine. Returns the result, once there is one. */
+  function updateSecretCheck(job: string, state: Tracked, record: BackupRecord | undefined): DataReport['secretCheck'] {
+    const own = record?.secretCheck?.machine === here.machine ? record.secretCheck : undefined
+    const wanted = record &&
+      own && { set: record.set, id: String(own.secret.version), secret: own.secret, snapshot: own.snapshot }
+    // Under another name, so that it does not wait for another task of the set.
+    state.secretCheck = keepRunning(state.secretCheck, `open-${job}`, wanted && { ...wanted, action: 'open' })
+    const result = state.secretCheck?.result
+    return own && result && { version: own.secret.version, failure: result.failure }
   }
 
   /** Keeps the orders of a service that is placed here. Returns the result of its last run, if the record lacks it. */
@@ -250,6 +273,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       tracked.set(job, state)
       const verification = updateVerification(job, state, record)
       const task = updateTask(job, state, view, runtimes)
+      const secretCheck = updateSecretCheck(job, state, record)
       const isHere = view.units.get(job)?.machine === here.machine
       const run = await updateService(job, state, isHere ? record : undefined, runtimes)
       const { activeState, invocationId } = runtimes.get(job) ?? {}
@@ -258,8 +282,9 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       isBackingUp ||= isHere && activeState === 'activating'
       const pause = mayAsk && (await dataJobs?.isPauseWanted(job)) ? invocationId : undefined
       if (record === undefined || !mayDivergeOn(record, here.machine)) state.hasDiverged = undefined
-      await publish(job, state, { run, pause, hasDiverged: state.hasDiverged, task, verification }, signal)
-      if (!isHere && !isTransferring(record?.transfer) && !state.verification && !state.hasDiverged) tracked.delete(job)
+      await publish(job, state, { run, pause, hasDiverged: state.hasDiverged, task, verification, secretCheck }, signal)
+      const hasSideWork = state.verification ?? state.secretCheck ?? state.hasDiverged
+      if (!isHere && !isTransferring(record?.transfer) && !hasSideWork) tracked.delete(job)
     }
     if (isPolling || isBackingUp) return isPolling ? pausePollMs : resultPollMs
     return [...tracked.values()].some(({ reported }) => reported !== undefined) ? reportAgainMs : idleMs
@@ -278,7 +303,8 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     notify: (): void => void (tracked.size > 0 && trigger.notify()),
     async run(signal: AbortSignal): Promise<void> {
       await runReconcileLoop({ trigger, round, onFailure: events.publishFailed, random }, signal)
-      for (const { task, verification } of tracked.values()) for (const each of [task, verification]) each?.stop.abort()
+      for (const { task, verification, secretCheck } of tracked.values())
+        for (const each of [task, verification, secretCheck]) each?.stop.abort()
     },
   }
 }

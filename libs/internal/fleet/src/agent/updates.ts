@@ -1,5 +1,5 @@
 /** The agent's side of an update: finds out what each changed text needs, and fetches that before the text is loaded. */
-import { isTransferring, runningVerificationOf } from '@cluster/rollout'
+import { taskSecretsOf } from '@cluster/rollout'
 import type { TargetUnit } from '@cluster/scheduler/internal'
 import { readFleetSettings, type UnitOption } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
@@ -59,16 +59,11 @@ export function createUnitUpdates(options: UnitUpdatesOptions) {
     )
     // A unit that is being unloaded reads its secrets until it has stopped.
     if (managed.entries().some(([, { activity }]) => activity.kind === 'unloading')) return
-    const ofDataTasks = [...view.records.backup.values()].flatMap((record) => {
-      const [{ transfer }, verification] = [record, runningVerificationOf(record)]
-      if (isTransferring(transfer)) return transfer.secret.sha256
-      return verification?.machine === here.machine ? verification.secret.sha256 : []
-    })
+    const ofTasks = [...view.records.backup.values()]
+      .flatMap(taskSecretsOf)
+      .flatMap(({ machine, secret }) => (machine === here.machine ? secret.sha256 : []))
     secretSets.collect(() =>
-      used(
-        (text) => secretNeedsOf(text)?.sha256,
-        [...runs.flatMap(({ secretSet }) => secretSet ?? []), ...ofDataTasks],
-      ),
+      used((text) => secretNeedsOf(text)?.sha256, [...runs.flatMap(({ secretSet }) => secretSet ?? []), ...ofTasks]),
     )
   }
 

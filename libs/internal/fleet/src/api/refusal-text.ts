@@ -108,6 +108,17 @@ function describe(refusal: RefusalFact, nameOf: MachineNamer): RefusalText {
         text: `this would delete the secret ${refusal.application}/${backupSecretName}, without which no backup of ${refusal.application} can be read`,
         hint: 'if you have a copy of it, or need the backups no more, add --have-backup-password',
       }
+    case 'unlike-shell':
+      return {
+        text: `a shell would read line ${refusal.lineNumber} of ${backupSecretName} differently, so a recovery without the cluster could fail`,
+        hint: "write it as KEY='VALUE', in UTF-8, and without a carriage return or a comment after the value",
+      }
+    case 'loses-backups':
+      return {
+        text: `the new ${backupSecretName} is not known to read the backups of ${refusal.application}, so the old one stays`,
+        reasons: [refusal.machine === undefined ? refusal.detail : `on ${nameOf(refusal.machine)}: ${refusal.detail}`],
+        hint: `correct it; or, if you have a copy of the old one or need its backups no more: fleetctl secret set --have-backup-password ${refusal.application}/${backupSecretName} < ${backupSecretName}`,
+      }
     case 'transfer-while-destroying':
       return destroyingRefusal(refusal.application)
     case 'no-backup':

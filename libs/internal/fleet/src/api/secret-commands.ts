@@ -2,12 +2,14 @@
 
 import { secretBytesMax } from '@cluster/fleet-api'
 import { assert, err, ok } from '@cluster/prelude'
-import { backupSecretName } from '@cluster/rollout'
+import { backupSecretName, findLineUnlikeShell } from '@cluster/rollout'
 import { isLoginSecret } from '@cluster/unit-file/internal'
 import { blob as base64 } from '../registry/application-codecs.ts'
-import { addVersions, deleteVersions, listVersions, stageVersions } from '../registry/secret-values.ts'
+import { machineNamer } from '../registry/cluster-view.ts'
+import { activateVersions, deleteVersions, listVersions, stageVersions } from '../registry/secret-values.ts'
 import { effectiveVersions, nextVersion, secretsInUse } from '../secrets/versions.ts'
 import { authorizeSecrets, checkSecretChange, commitLoginRemoval, commitSecretChange } from './application-commands.ts'
+import { checkBackupSecret, forgetRepository } from './backup-secret.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { type ErrorReply, errorReply, refusalReply } from './reply.ts'
 import { openClusterKey } from './secret-key.ts'
@@ -16,14 +18,17 @@ const secretsPerApplicationMax = 256
 /** Limit on the staged values that wait for a commit or for their deletion. */
 const pendingPerApplicationMax = 256
 
+/** A shell does not skip a byte order mark. */
+const withBom = new TextDecoder('utf-8', { ignoreBOM: true })
+
 type Request = Parameters<RouteHandler<'setSecrets'>>[1]['input']
 
 const isSameBytes = (one: Uint8Array, other: Uint8Array): boolean =>
   one.length === other.length && one.every((byte, at) => byte === other[at])
 
 export const setSecret: RouteHandler<'setSecret'> = async (context, call) => {
-  const { isForced, isDryRun, ...secret } = call.input
-  const reply = await changeSecrets(context, call, { secrets: [secret], isForced, isDryRun })
+  const { isForced, isDryRun, hasBackupPassword, ...secret } = call.input
+  const reply = await changeSecrets(context, call, { secrets: [secret], isForced, isDryRun, hasBackupPassword })
   if (!reply.ok) return reply.error
   const [set] = reply.value.secrets
   assert(set !== undefined, 'the reply has each secret of the request')
@@ -44,12 +49,24 @@ async function changeSecrets(context: ApiContext, call: RouteRequest, request: R
   call.noteChange(`secret ${names.join(', ')}${request.isComparison ? ': compared' : ''}`)
   const prepared = await prepareValues(context, call, request)
   if (!prepared.ok) return prepared
-  const changed = prepared.value.flatMap(({ sealed, ...value }) => (sealed === undefined ? [] : { ...value, sealed }))
+  const changed = prepared.value.flatMap(({ sealed, replacesValue: _, ...value }) =>
+    sealed === undefined ? [] : { ...value, sealed },
+  )
   const refusal =
     changed.length === 0 || isStaged ? undefined : await checkSecretChange(context, call, changed, isForced)
   if (refusal !== undefined) return err(refusal)
   const isWritten = changed.length > 0 && !isDryRun
-  const added = isWritten ? await (isStaged ? stageVersions : addVersions)(registry.secrets, application, changed) : []
+  const added = isWritten ? await stageVersions(registry.secrets, application, changed) : []
+  const replacing = added.find(
+    ({ name }) => name === backupSecretName && prepared.value.some((each) => each.name === name && each.replacesValue),
+  )
+  const objection = replacing && (await checkBackupSecret(context, call, replacing))
+  // A staged value may never take effect, so it cannot end the use of a repository.
+  if (objection !== undefined && (isStaged || !request.hasBackupPassword)) {
+    await deleteVersions(registry.secrets, application, added)
+    return err(refusalReply(objection, { nameOf: machineNamer(await context.readView(1, call.signal)) }))
+  }
+  if (isWritten && !isStaged) await activateVersions(registry.secrets, application, added)
   if (isWritten) await registry.secrets.announceChange()
   const secrets = prepared.value.map(({ name, version, only, sealed }) => ({
     name,
@@ -65,6 +82,7 @@ async function changeSecrets(context: ApiContext, call: RouteRequest, request: R
     ({ name, version, isChanged }) => `${name}: ${isChanged ? `version ${version}` : 'unchanged'}`,
   )
   call.noteChange(`secret ${changes.join(', ')}`)
+  if (committed.ok && objection?.isOtherRepository) await forgetRepository(context, call)
   if (committed.ok) return ok({ secrets, plan: committed.value })
   const stored = `${names.join(', ')} ${names.length === 1 ? 'is' : 'are'} stored`
   return err(errorReply(committed.error.status, `${stored}, but no revision was made: ${committed.error.message}`))
@@ -91,6 +109,8 @@ async function prepareValues(context: ApiContext, call: RouteRequest, request: R
       !/^[^:]+:.*[^\n]$/s.test(new TextDecoder().decode(value.value))
     )
       return err(errorReply(400, 'the login of a registry is USER:PASSWORD, without a final newline'))
+    const lineNumber = input.name === backupSecretName ? findLineUnlikeShell(withBom.decode(value.value)) : undefined
+    if (lineNumber !== undefined) return err(refusalReply({ kind: 'unlike-shell', lineNumber }, { status: 400 }))
     inputs.push({ input, value: value.value })
   }
   const opened = await openClusterKey(context, signal)
@@ -123,11 +143,14 @@ async function prepareValues(context: ApiContext, call: RouteRequest, request: R
     const facts = { name, atMs: Math.floor(context.nowMs()), user, only, recipient }
     // The values are compared in clear: a stored hash would let a reader of the store guess a password.
     const old = before && (await vault.openSecret({ application, name, version: before.version }, signal))
-    const isSame = old?.ok === true && isSameBytes(old.value.value, value) && old.value.only.join() === only.join()
+    const hasSameBytes = old?.ok === true && isSameBytes(old.value.value, value)
+    const isSame = hasSameBytes && old.value.only.join() === only.join()
+    // A value whose key is lost is no loss.
+    const replacesValue = old?.ok === true && !hasSameBytes
     // A dry run tells whether a guess is the stored value only if it asks for that, which the audit log records.
     const kept = isSame && (!isDryRun || isComparison) ? before?.version : undefined
     const sealed = kept === undefined ? await vault.cipher.encrypt(value, [recipient]) : undefined
-    values.push({ ...facts, version: kept ?? nextVersion(index, stored, name), sealed })
+    values.push({ ...facts, version: kept ?? nextVersion(index, stored, name), sealed, replacesValue })
   }
   return ok(values)
 }

@@ -3,16 +3,16 @@ import { fakeAgeKey } from '@cluster/testing/internal'
 import { expect, it } from 'vitest'
 import { createKeyspace } from './keyspace.ts'
 import { createSecretStore, type SecretStore } from './secret-store.ts'
-import { addVersions, deleteAllVersions, deleteVersions, listVersions } from './secret-values.ts'
+import { activateVersions, deleteAllVersions, deleteVersions, listVersions, stageVersions } from './secret-values.ts'
 
 const facts = { atMs: 0, user: 'ann', only: [], recipient: fakeAgeKey('cluster').recipient }
 const openStore = () => createSecretStore(createModelKv(), createKeyspace('/f'))
-const add = (store: SecretStore, names = 'pw') =>
-  addVersions(
-    store,
-    'shop',
-    names.split(' ').map((name) => ({ ...facts, name, version: 1, sealed: 'sealed' })),
-  )
+async function add(store: SecretStore, names = 'pw') {
+  const values = names.split(' ').map((name) => ({ ...facts, name, version: 1, sealed: 'sealed' }))
+  const staged = await stageVersions(store, 'shop', values)
+  await activateVersions(store, 'shop', staged)
+  return staged
+}
 const crash = () => Promise.reject(new Error('crash'))
 
 it('the higher version stays the current one when a slower command finishes after it', async () => {

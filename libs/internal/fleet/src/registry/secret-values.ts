@@ -41,13 +41,12 @@ export async function stageVersions(
   return staged
 }
 
-/** Like `stageVersions`, and then makes all of them current with one write. */
-export async function addVersions(
+/** Makes the results of `stageVersions` current, with one write. */
+export async function activateVersions(
   store: SecretStore,
   application: string,
-  values: readonly SealedValue[],
-): Promise<readonly SealedValue[]> {
-  const staged = await stageVersions(store, application, values)
+  staged: readonly SealedValue[],
+): Promise<void> {
   const activate = (secrets: readonly IndexedSecret[], { name, sealed: _, ...facts }: SealedValue) =>
     withSecret(secrets, name, (secret) => ({
       ...secret,
@@ -56,7 +55,6 @@ export async function addVersions(
       versions: [...secret.versions.filter(({ version }) => version !== facts.version), facts],
     }))
   await store.changeIndex(application, (secrets) => staged.reduce(activate, secrets))
-  return staged
 }
 
 /** Deletes these versions of an application's secrets. */

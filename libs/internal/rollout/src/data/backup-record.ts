@@ -95,6 +95,22 @@ export const verifiedSchema = v.object({ snapshot: snapshotSchema, machine: v.st
 /** The machine of the cluster that has the repository, and whether that is the set's home. */
 export const repositoryHostSchema = v.object({ machine: v.string(), isHome: v.boolean() })
 
+const secretCheckSchema = v.object({
+  machine: v.string(),
+  /** A staged version, which also identifies the check. */
+  secret: secretSchema,
+  /** The last good backup when the check began. */
+  snapshot: v.optional(snapshotSchema),
+  /** In milliseconds since the Unix epoch. */
+  sinceMs: v.number(),
+})
+
+/** The request that a machine opens the repository with a new `restic.env`. The API stores it, and waits for the report. */
+export type SecretCheck = Stored<typeof secretCheckSchema>
+
+/** How long the API waits for the result of a `SecretCheck`. A request to set a secret has 60 s. */
+export const secretCheckMs = 45_000
+
 export const dataCopySchema = v.object({
   /** `left-behind`: the places on a former home. `before-restore`: the data that a restore has replaced, in `paths`. */
   kind: v.picklist(['left-behind', 'before-restore']),
@@ -134,6 +150,7 @@ export const backupRecordSchema = v.object({
   verified: v.optional(verifiedSchema),
   /** As of the last good backup. Absent if the repository is outside the cluster. */
   repositoryHost: v.optional(repositoryHostSchema),
+  secretCheck: v.optional(secretCheckSchema),
 })
 
 /** The stored state of one backup set, under the name of the backup's service. */
@@ -147,6 +164,7 @@ export const dataReportSchema = v.object({
   hasDiverged: flag,
   task: v.optional(v.object({ id: v.string(), phase: v.picklist(transferPhases), result: taskResultSchema })),
   verification: v.optional(v.object({ id: v.string(), result: taskResultSchema })),
+  secretCheck: v.optional(v.object({ version: v.number(), failure: v.optional(dataFailureSchema) })),
 })
 
 /** The results that an agent has for a record, and that the leader has yet to store in it. */
@@ -192,6 +210,17 @@ export function runningVerificationOf(record: BackupRecord | undefined): Running
   if (verification?.state !== 'running') return undefined
   const { machine, snapshot, secret } = verification
   return machine && snapshot && secret ? { ...verification, machine, snapshot, secret } : undefined
+}
+
+/** The machines that run tasks for a record now or later, each with the `restic.env` that the leader grants to it. */
+export function taskSecretsOf(record: BackupRecord): readonly Pick<SecretCheck, 'machine' | 'secret'>[] {
+  const { transfer, secretCheck } = record
+  const ofTransfer = isTransferring(transfer)
+    ? [transfer.to, transfer.kind === 'move' ? transfer.from : undefined].flatMap((machine) =>
+        machine === undefined ? [] : { machine, secret: transfer.secret },
+      )
+    : []
+  return [...ofTransfer, runningVerificationOf(record), secretCheck].filter((task) => task !== undefined)
 }
 
 /** Why no backup, move or restore begins while an application is being destroyed. */

@@ -126,6 +126,8 @@ export type DataTask = {
 } & (
   | /** Takes a snapshot while the units run. It is not consistent, and only shortens the final pass. */
   { readonly action: 'live' }
+  /** Opens the repository, and fails with `no-snapshot` if it lacks `snapshot`. It changes nothing, and belongs to no transfer. */
+  | { readonly action: 'open'; readonly snapshot?: Snapshot | undefined }
   /** Finds out whether this machine could restore the snapshot. It changes no data. */
   | { readonly action: 'check'; readonly snapshot: Snapshot }
   /** Takes a complete snapshot while the units are stopped. `snapshot` is that of the live pass. */
@@ -139,7 +141,7 @@ export type DataTask = {
 )
 
 export const taskResultSchema = v.object({
-  /** The snapshot that the task has made or used. Exactly one of `snapshot` and `failure` is present. */
+  /** The snapshot that the task has made or used; absent after a failure. */
   snapshot: v.optional(snapshotSchema),
   failure: v.optional(dataFailureSchema),
   /** `install`: where the data is that was in the places before. */

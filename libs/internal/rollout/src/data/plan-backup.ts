@@ -12,6 +12,7 @@ import {
   destroyingRefusal,
   isTransferring,
   knowsRepository,
+  secretCheckMs,
   type Transfer,
   taskMachineOf,
 } from './backup-record.ts'
@@ -61,7 +62,8 @@ export function planBackupRecord(record: BackupRecord | undefined, seen: BackupO
   if (record === undefined) return set && withRepository({ set, sinceMs: nowMs, copies: [], ...seen.pause }, seen)
   const { transfer } = record
   if (!hasUnits && !outlivesUnits(transfer, seen)) return undefined
-  const next = withRepository(withLastRun(withPause(withFormerHomes(record, seen), seen), seen), seen)
+  const reported = withLastRun(withPause(withFormerHomes(record, seen), seen), seen)
+  const next = withRepository(withoutOldCheck(reported, seen), seen)
   if (isTransferring(transfer)) return advance(next, transfer, seen)
   if (set === undefined) return record.transfer?.keepsStopped ? next : undefined
   return factKey(set) === factKey(record.set) ? next : { ...next, set }
@@ -78,6 +80,10 @@ function outlivesUnits(transfer: Transfer | undefined, { applicationState: state
 /** Each record keeps the fact, because the one with the good backup goes when its unit is renamed or removed. */
 const withRepository = (record: BackupRecord, { hasRepository }: BackupObservation): BackupRecord =>
   hasRepository && !knowsRepository(record) ? { ...record, hasRepository } : record
+
+/** The API removes its check, unless its fleetd ends first. The margin is for the clocks. */
+const withoutOldCheck = (record: BackupRecord, { nowMs }: BackupObservation): BackupRecord =>
+  nowMs > (record.secretCheck?.sinceMs ?? nowMs) + 2 * secretCheckMs ? { ...record, secretCheck: undefined } : record
 
 function withPause(record: BackupRecord, { pause }: BackupObservation): BackupRecord {
   const { pausesInStep, admittedPause } = { ...pause }

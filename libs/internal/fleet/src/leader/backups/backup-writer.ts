@@ -66,7 +66,7 @@ export function writeBackupRecords(leader: LeaderContext): Promise<void> {
         const dueInMs = isOpen ? 0 : verificationDueAtMs(after) - nowMs
         verificationWaitMs = Math.min(verificationWaitMs, Math.max(dueInMs, verificationPollMs))
       }
-      if (after !== undefined && isTransferring(after.transfer))
+      if (after !== undefined && (isTransferring(after.transfer) || after.secretCheck !== undefined))
         waitMs = Math.min(waitMs, transferPollMs, Math.max(0, transferDeadlineMs(after) - nowMs))
       if (after === before || (await registry.engine.keys.backup(job).swap(before, after, signal)) === undefined)
         continue

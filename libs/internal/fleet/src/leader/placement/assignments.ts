@@ -13,7 +13,7 @@ import {
   isTransferring,
   knowsRepository,
   mayDivergeOn,
-  runningVerificationOf,
+  taskSecretsOf,
 } from '@cluster/rollout'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { ObservedCluster, RegistryChange } from '../../observed-cluster.ts'
@@ -227,7 +227,10 @@ function assignmentsOf(view: ClusterView, changes: Changes): ReadonlyMap<string,
   // A transfer concerns its new machine before any unit is there, and keeps units stopped before their backup's service exists.
   for (const [job, record] of view.records.backup) {
     const { set, transfer } = record
-    const holders = [...set.units.map((name) => view.units.get(name)?.machine), runningVerificationOf(record)?.machine]
+    const holders = [
+      ...set.units.map((name) => view.units.get(name)?.machine),
+      ...taskSecretsOf(record).map(({ machine }) => machine),
+    ]
     // After a failed restore, other units with the same data stay stopped too.
     if (transfer?.from !== undefined && isPausedOn(transfer, transfer.from)) holders.push(transfer.from)
     // A former home that was silent looks for writes after the restore.

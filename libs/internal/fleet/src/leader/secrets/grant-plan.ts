@@ -3,7 +3,7 @@
  * that was set through the API. States and heartbeats play no part. Pure.
  */
 import { getOrCreate, groupBy } from '@cluster/prelude'
-import { backupSecretName, isTransferring, runningVerificationOf, secretSetOf, type Transfer } from '@cluster/rollout'
+import { backupSecretName, secretSetOf, taskSecretsOf } from '@cluster/rollout'
 import type { Policy } from '@cluster/scheduler'
 import { computeTargetUnits, missingApiMetadata } from '@cluster/scheduler/internal'
 import { readFleetSettings, type SecretReference, type UnitOption } from '@cluster/unit-file/internal'
@@ -63,18 +63,13 @@ export function wantedGrants(view: ClusterView, policy: Policy): ReadonlyMap<str
     if (unit.requirements.global) globals.push(unit)
     else if (unit.machine !== undefined && unit.targetState !== 'inactive') want(unit.machine, unit)
   }
-  const wantForTask = (machine: string | undefined, application: string, secret: Transfer['secret']): void => {
-    const { sha256, version, only } = secret
-    if (machine === undefined || missingApiMetadata(only, dynamicMetadata.get(machine)).length > 0) return
-    const set = { sha256, application, secrets: [{ name: backupSecretName, version }], only }
-    wanted.set(grantId(machine, sha256), { machine, set, recipient: machines.get(machine)?.recipient })
-  }
   for (const record of records.backup.values()) {
-    const [{ set, transfer }, verification] = [record, runningVerificationOf(record)]
-    if (verification !== undefined) wantForTask(verification.machine, set.application, verification.secret)
-    if (!isTransferring(transfer)) continue
-    wantForTask(transfer.to, set.application, transfer.secret)
-    if (transfer.kind === 'move') wantForTask(transfer.from, set.application, transfer.secret)
+    for (const { machine, secret } of taskSecretsOf(record)) {
+      const [{ application }, { sha256, version, only }] = [record.set, secret]
+      if (missingApiMetadata(only, dynamicMetadata.get(machine)).length > 0) continue
+      const secretSet = { sha256, application, secrets: [{ name: backupSecretName, version }], only }
+      wanted.set(grantId(machine, sha256), { machine, set: secretSet, recipient: machines.get(machine)?.recipient })
+    }
   }
   const hasSecretText = ([path, hash]: readonly [string, string]): boolean => {
     const text = view.unitTexts.get(hash)
