@@ -26,7 +26,7 @@ it('no way of setting it replaces the old value by one with a wrong password or 
   const { world, cluster, run, succeed, version, until } = await openShop()
   world.files.set('stale', stale)
   world.files.set('other', 'value')
-  const refused = /old one stays\n +on m2: .*does not open the repository\n.*--have-backup-password/
+  const refused = /old one stays\n +on m2.*: .*does not open the repository\n.*--have-backup-password/
   for (const line of [
     set,
     `${set} --force`,
@@ -46,7 +46,7 @@ it('no way of setting it replaces the old value by one with a wrong password or 
   await expect(cluster.wait(ops.setSecrets('shop', { 'restic.env': stale }))).rejects.toThrow('old one stays')
   expect((await run('secret remove --yes --have-backup-password shop/restic.env')).exit).toBe(1)
   expect(await version()).toBe('restic.env@1')
-  expect(await cluster.client.listApplications()).toMatchObject([{ state: 'done', revision: 1 }])
+  expect(await cluster.client.listApplications()).toMatchObject([{ state: 'done', wanted: 1 }])
   await until(() => cluster.machine(1).secrets.sets.size === 1)
   await succeed(set, rotated)
   await succeed('data backup db')
@@ -57,7 +57,7 @@ it('a machine that a restore would take tries it while the home is down', async 
   await cluster.powerOff(1)
   await advance(world, 30_000)
   const forced = `${set} --force --no-block`
-  expect((await run(forced, stale)).output).toMatch(/on m3: .*does not open/)
+  expect((await run(forced, stale)).output).toMatch(/on m3.*: .*does not open/)
   await succeed(forced, rotated)
   await succeed('cordon m3')
   expect((await run(forced, environment())).output).toContain('no machine that could try it is up')

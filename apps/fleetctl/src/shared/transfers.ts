@@ -64,7 +64,11 @@ export async function transferData(
   const to = machine === undefined ? undefined : requireMachine(machine, machines).id
   const start = (options: { to: string | undefined; snapshot: string | undefined; isDryRun?: true }) =>
     askAboutTransfer(context, typed, machines, (name) =>
-      fleet.startTransfer(name, { kind, isForced: flags.force, ...options }, signal),
+      fleet.startTransfer(
+        name,
+        { kind, isForced: flags.force, mayChooseAnother: machine === undefined, ...options },
+        signal,
+      ),
     )
   const planned = await start({ to, snapshot, isDryRun: true })
   const { unit, transfer } = planned

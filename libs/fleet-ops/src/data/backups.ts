@@ -131,13 +131,17 @@ const phaseTexts: Readonly<Record<DataTransfer['phase'], string>> = {
   final: 'the units are stopped; copying the last changes',
   install: 'the units are stopped; putting the data in place',
   switch: 'starting the units',
+  trial: 'waiting until the units are ready',
+  inspect: 'checking that the data there is unchanged',
+  recall: 'the units are stopped; checking the data once more',
+  return: 'going back to the old home',
   done: 'done',
   failed: 'failed',
 }
 
 /** `move to ID: checking the new machine` */
 export const describeTransfer = ({ kind, to, phase, failure }: DataTransfer): string =>
-  `${kind}${to === undefined ? '' : ` ${kind === 'move' ? 'to' : 'on'} ${to}`}: ${phaseTexts[phase]}${failure ? `: ${failure.text}` : ''}`
+  `${kind}${to === undefined ? '' : ` ${kind === 'move' ? 'to' : 'on'} ${to}`}: ${phaseTexts[phase]}${failure && phase === 'failed' ? `: ${failure.text}` : ''}`
 
 /** One line for `status`: the age of the newest copy, and the transfer that is under way. */
 export function describeBackup(backup: FleetBackup, nowMs: number): string {

@@ -143,7 +143,7 @@ export function renderFailedTransfer(unit: string, transfer: DataTransfer): Line
 
 export function renderTransferOutcome(outcome: TransferOutcome): Lines {
   const { unit, copies } = outcome.backup
-  const { kind, to, snapshot, skipped = [], stripped = [], sinceMs: nowMs } = outcome.transfer
+  const { kind, from, to, snapshot, skipped = [], stripped = [], sinceMs: nowMs } = outcome.transfer
   const arrived =
     kind === 'move'
       ? `${unit} has moved to ${to} with its data`
@@ -160,6 +160,10 @@ export function renderTransferOutcome(outcome: TransferOutcome): Lines {
       return [
         `${arrived}, but is not ready`,
         ...outcome.units.map((each) => `${each.name}: ${describeUnitStatus(each)}`),
+        ...present(
+          kind === 'move' &&
+            `it stays, because its data may have changed there; to move it back: ${withDataCommand(unit, from)}`,
+        ),
         ...notes,
         `see: fleetctl status ${shellQuoted(outcome.units[0]?.name ?? unit)}`,
       ]

@@ -1,6 +1,7 @@
 /** Reports backups that fail, are late or cannot be restored, and tells a pause for a backup or a transfer from an outage. Pure. */
+
 import { type FleetBackup, statusMeanings } from '@cluster/fleet-api'
-import { isBackupUnit, localRepositoryHint } from '@cluster/rollout'
+import { isBackupUnit, localRepositoryHint, phaseMeanings } from '@cluster/rollout'
 import { isMachineUp, type MachinesById, machineArgument, machinesById } from '../cluster/machine-label.ts'
 import {
   backupCommand,
@@ -64,7 +65,7 @@ export function assessBackups({ homes, knownMachines, nowMs }: ClusterFacts, hea
       if (backup === undefined) return false
       if (reason?.kind === 'paused') return true
       const phase = findActiveTransfer(backup)?.phase
-      if (phase === 'final' || phase === 'install' || phase === 'switch') return statusMeanings[kind].isPartOfTransfer
+      if (phase !== undefined && phaseMeanings[phase].mayRun !== 'home') return statusMeanings[kind].isPartOfTransfer
       if (isBackingUp(backup)) return kind === 'stopping' || isStarting(health)
       return hasJustBackedUp(backup) && isStarting(health)
     },

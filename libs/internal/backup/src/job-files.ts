@@ -20,7 +20,7 @@ export function jobFiles(job: string, root = '') {
     result: `${base}.result`,
     /** Exists while a run has no result, and says whether the run wants its pause, or has begun it. It stays if the run is killed. */
     running: `${base}.running`,
-    /** What the earlier tasks of a transfer have found out. It only saves time. */
+    /** What the earlier tasks of a transfer have found out. A boot deletes it. */
     notes: `${base}.notes`,
     /** How far a restore has come. It survives a power cut. */
     journal: `${root}/var/lib/fleet/data/${shortNameOf(job)}.json`,

@@ -156,6 +156,8 @@ export type Host = {
   readonly root: string
   /** The mount table, oldest first. Its paths begin with `root`. */
   readonly mounts: () => readonly Mount[]
+  /** Whether the machine knows a user or a group, also through NSS. */
+  readonly hasAccount: (kind: 'user' | 'group', name: string, signal: AbortSignal) => Promise<boolean>
   /** The free space of the file system of a directory. */
   readonly freeBytes: (directory: string) => number
   /** The size of that file system. */

@@ -8,6 +8,7 @@ import { checkRestore, installSnapshot, stageSnapshot } from './restore.ts'
 import { choosePlaces, listSnapshots, markChanged, savePartial, savePass, withoutRejected } from './save.ts'
 import { isComplete, parentFor, type StoredSnapshot } from './snapshots.ts'
 import { volumeStorageSchema } from './storage.ts'
+import { checkNeeds, fingerprintPlaces } from './target.ts'
 import { verifySnapshot } from './verify.ts'
 
 const notesSchema = v.object({
@@ -16,6 +17,8 @@ const notesSchema = v.object({
   previous: v.optional(v.string()),
   empty: v.array(v.string()),
   paths: v.optional(v.array(v.string())),
+  /** The fingerprint of the places after `install`. It must not outlive a boot: a power cut can keep a write, and lose its time. */
+  installed: v.optional(v.string()),
 })
 
 type Notes = Omit<v.InferOutput<typeof notesSchema>, 'paths'> & { paths?: readonly string[] | undefined }
@@ -45,6 +48,7 @@ async function carryOut(
   task: Exclude<DataTask, { action: 'open' | 'verify' }>,
   notes: Notes,
 ): Promise<DataTaskResult> {
+  await checkNeeds(context, task.needs)
   switch (task.action) {
     case 'live': {
       const earlier = await listSnapshots(context)
@@ -68,8 +72,15 @@ async function carryOut(
       const snapshot = await checkRestore(context, stored, notes)
       return { snapshot, skipped: await stageSnapshot(context, task.id, snapshot.id, notes) }
     }
-    case 'install':
-      return { snapshot: task.snapshot, ...(await installSnapshot(context, task.id, task.snapshot.id, notes)) }
+    case 'install': {
+      const outcome = await installSnapshot(context, task.id, task.snapshot.id, notes)
+      // Without it the transfer only lacks its way back.
+      notes.installed = await fingerprintPlaces(context, notes.volumes).catch(() => undefined)
+      return { snapshot: task.snapshot, ...outcome }
+    }
+    case 'compare':
+      if (notes.installed === (await fingerprintPlaces(context, notes.volumes))) return { snapshot: task.snapshot }
+      throw new DataFailureError({ kind: 'failed', text: `the data on ${context.hostName} may have changed` })
   }
 }
 

@@ -1,3 +1,4 @@
+import { chmodSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { assert, expect, it } from 'vitest'
 import { createWorld, job } from './world.ts'
 
@@ -62,4 +63,43 @@ it('a new restic.env passes only if its repository has the last good backup', as
   expect(await open()).toBe('no-repository')
   other.repository.exists = true
   expect(await open()).toBe('no-snapshot')
+})
+
+it.each([
+  ['user', 'postgres'],
+  ['group', 'ssl-cert'],
+  ['program', '/usr/bin/not-executable'],
+  ['program', 'postgres'],
+] as const)('a machine without the %s %s fails before it restores anything', async (kind, name) => {
+  const { machine } = createWorld()
+  const other = machine('node2', { '/usr/bin/not-executable': '', '/usr/bin/serve': '' })
+  await machine('node1', { '/var/lib/db/1': 'rows' }).backup()
+  chmodSync(other.path('/usr/bin/serve'), 0o755)
+  other.accounts.add('user web')
+  const unit = 'db.service'
+  const met = [{ unit, kind: 'user', name: 'web' } as const, { unit, kind: 'program', name: 'serve' } as const]
+  expect(await other.task({ action: 'stage', needs: [...met, { unit, kind, name }] })).toMatchObject({
+    failure: { kind: 'cannot-run', text: `node2 cannot run db.service: there is no ${kind} ${name}` },
+  })
+  expect(other.read('/var/lib')).toEqual({})
+})
+
+it.each([
+  ['a lock file that is gone again', true, (db: string) => [writeFileSync(`${db}/pid`, ''), rmSync(`${db}/pid`)]],
+  [
+    'a write of the same size',
+    false,
+    (db: string) => [writeFileSync(`${db}/base/1`, 'ROWS'), utimesSync(`${db}/base/1`, 1, 1)],
+  ],
+  ['a new file', false, (db: string) => writeFileSync(`${db}/base/2`, '')],
+  ['a deleted file', false, (db: string) => rmSync(`${db}/base/1`)],
+  ['a boot', false, (db: string) => rmSync(`${db}/../../../run`, { recursive: true })],
+])('after %s, the data is known to be as it was installed: %s', async (_, isUnchanged, happen) => {
+  const { machine } = createWorld()
+  const other = machine('node2')
+  await machine('node1', { '/var/lib/db/base/1': 'rows' }).backup()
+  const { snapshot } = await other.restore()
+  assert(snapshot)
+  happen(other.path('/var/lib/db'))
+  expect((await other.task({ action: 'compare', snapshot })).failure === undefined).toBe(isUnchanged)
 })

@@ -68,6 +68,8 @@ export function createWorld(changes: Partial<BackupSet> = {}) {
     write({ '/var/lib/': '', '/var/tmp/': '', ...files })
     const units = createFakeUnits(time)
     const disk = { mounts: [{ path: root, type: 'ext4' }] as Mount[], freeBytes: 2 ** 40 }
+    /** Such as `user postgres`. */
+    const accounts = new Set<string>()
     const volumes = new Map<string, VolumeStorage>()
     /** Creates a volume, and gives the absolute path of its files. */
     function addVolume(name: string): string {
@@ -88,7 +90,13 @@ export function createWorld(changes: Partial<BackupSet> = {}) {
         },
       },
       host: {
-        ...{ root, mounts: () => disk.mounts, freeBytes: () => disk.freeBytes, flush: async () => undefined },
+        ...{
+          root,
+          hasAccount: async (kind, name) => accounts.has(`${kind} ${name}`),
+          mounts: () => disk.mounts,
+          freeBytes: () => disk.freeBytes,
+          flush: async () => undefined,
+        },
         totalBytes: () => 2 ** 40,
         addresses: () => ['10.0.0.1'],
         resolve: async (name) => ({ localhost: ['::1'], 's3.example.org': ['192.0.2.1'] })[name] ?? [name],
@@ -111,7 +119,7 @@ export function createWorld(changes: Partial<BackupSet> = {}) {
       return runTask(context({ set: whole.set, ...more }), whole).catch((error) => ({ failure: failureOf(error) }))
     }
     return {
-      ...{ root, path, write, units, disk, volumes, addVolume, said, jobs, context, order, task },
+      ...{ root, path, write, accounts, units, disk, volumes, addVolume, said, jobs, context, order, task },
       /** The regular files below a directory, by their relative paths. */
       read: (directory: string) => readFiles(path(directory)),
       /** Makes a directory count as a mount point. */

@@ -12,6 +12,10 @@ const transferRequest = wireObject({
     'Default: for a restore the home, if it is up; otherwise the best other machine',
     v.optional(machineIdSchema('"to" is not the ID of a machine')),
   ),
+  mayChooseAnother: withOpenApiDescription(
+    'If the machine cannot run the units, try the next best one. Always so without "to"',
+    v.optional(v.boolean()),
+  ),
   snapshot: withOpenApiDescription(
     'restore: default is the last good backup',
     v.optional(

@@ -177,7 +177,8 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       log.info(task.kind === 'schedule' ? 'unit placed' : 'unit taken from its machine', { unit, machine, reason })
     },
     transferPhase(unit: string, { kind, phase, from, to, failure }: Transfer): void {
-      if (failure === undefined) log.info('data transfer has entered a phase', { unit, kind, phase, from, to })
+      if (failure === undefined || phase !== 'failed')
+        log.info('data transfer has entered a phase', { unit, kind, phase, from, to })
       else log.warn('data transfer has failed', { unit, kind, from, to, code: failure.kind, error: failure.text })
     },
     verificationState(unit: string, { state, machine, failure }: Verification): void {

@@ -100,6 +100,7 @@ export function createFakeCluster(onWrite?: (write: Write) => void) {
     steps: (name) => steps.get(name),
     allSteps: () => steps,
     transfer: () => undefined,
+    transferredAtMs: () => 0,
     backupPause: (unit) => pauses.get(unit),
     request: (unit) => requests.get(unit),
     order: (unit, machine) => orders.get(`${unit}/${machine}`),

@@ -35,6 +35,8 @@ export type FakeBackups = {
   readonly repository: FakeSnapshot[]
   /** Makes an action on this machine fail, or never end, until its entry is deleted. `backup` is the service's run. */
   readonly faults: Map<DataTask['action'] | 'backup', DataFailure | 'hang'>
+  /** The users, groups and programs that this machine lacks, by name. */
+  readonly lacking: Set<string>
   /** The orders that the agent has written, by service. */
   readonly orders: Map<string, BackupOrders>
   /** The services whose present run wants to stop the units, or has stopped them. */
@@ -72,6 +74,9 @@ export function createFakeBackups(
   const orders = new Map<string, BackupOrders>()
   const results = new Map<string, { readonly invocation: string; readonly result: BackupResult }>()
   const wantedPauses = new Set<string>()
+  const lacking = new Set<string>()
+  /** The content of the places after each transfer's `install`, until the next boot. */
+  const fingerprints = new Map<string, string>()
   const begunPauses = new Set<string>()
   const tasks = new Set<DataTask>()
   const verified: Pick<Snapshot, 'id' | 'atMs'>[] = []
@@ -116,6 +121,14 @@ export function createFakeBackups(
   function carryOut(task: DataTask): DataTaskResult {
     const { action, set } = task
     if (task.action === 'open') return open(task, task.snapshot)
+    const fingerprint = (): string => JSON.stringify(namesOf(set).map((name) => disk.get(name)))
+    if (task.action === 'compare')
+      return fingerprints.get(task.id) === fingerprint()
+        ? { snapshot: task.snapshot }
+        : { failure: { kind: 'failed', text: 'the data may have changed' } }
+    const missing = task.needs?.find(({ name }) => lacking.has(name))
+    if (missing !== undefined)
+      return { failure: { kind: 'cannot-run', text: `there is no ${missing.kind} ${missing.name}` } }
     if (action === 'live' || action === 'final')
       return { snapshot: save(set, action === 'final', task.environmentFile) }
     const wanted = task.action === 'stage' ? (task.wanted ?? '') : task.snapshot.id
@@ -127,6 +140,7 @@ export function createFakeBackups(
     if (action !== 'install') return { snapshot: shown(found) }
     if (!installed.has(task.id)) for (const [name, content] of found.places) disk.set(name, content)
     installed.add(task.id)
+    fingerprints.set(task.id, fingerprint())
     return {
       snapshot: shown(found),
       setAside: namesOf(set)
@@ -201,6 +215,7 @@ export function createFakeBackups(
   }
   const reboot = (): void => {
     orders.clear()
+    fingerprints.clear()
     results.clear()
   }
   return {
@@ -208,6 +223,7 @@ export function createFakeBackups(
     modifiedAtMs,
     repository,
     faults,
+    lacking,
     orders,
     wantedPauses,
     begunPauses,

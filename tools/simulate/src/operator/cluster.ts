@@ -18,6 +18,7 @@ import { type DataDirectory, isListening, type ObservedMachine, type Process } f
 import { type BackupHost, spawnBackup } from './backup-program.ts'
 import { interceptWrite } from './intercept-write.ts'
 import { backupPassword, type MachineFault, type Settings, type Step } from './script.ts'
+import { programPath } from './unit-files.ts'
 import { spawnWorkload, type WorkloadHost } from './workload.ts'
 
 export type Cluster = ReturnType<typeof createCluster>
@@ -52,6 +53,7 @@ export function createCluster(
 ) {
   const { machines: count = 3, members: memberCount = 3, ttl = 5, view } = settings
   const clock = createManualClock(undefined, waitForPendingYields)
+  let spoiled: { readonly name: string | undefined; readonly defect: string } | undefined
   const store = createModelKv({ clock })
   const processes: Process[] = []
   const repository: FakeSnapshot[] = []
@@ -114,6 +116,7 @@ export function createCluster(
       disk: daemon.backups.disk,
       modifiedAtMs: daemon.backups.modifiedAtMs,
       paused: new Set(),
+      defect: () => (spoiled?.name === name ? spoiled.defect : undefined),
       onSaved: (units) => onSaved(name, units),
       secretsOf: (text) =>
         [...daemon.secrets.sets].flatMap(([id, files]) =>
@@ -261,6 +264,16 @@ export function createCluster(
     for (const { daemon } of machines) daemon.backups.faults.clear()
   }
 
+  /** Gives one machine a defect, and ends those of the others. */
+  function spoil(name: string | undefined, defect: string): void {
+    spoiled = defect === 'none' ? undefined : { name, defect }
+    for (const machine of machines) {
+      const { lacking } = machine.daemon.backups
+      if (machine.name === name && defect === 'lacks') lacking.add(programPath)
+      else lacking.clear()
+    }
+  }
+
   /** Like a login with all members, it uses the first one that works. */
   const transport = createInProcessTransport(async (request) => {
     const reachable = (members.length > 0 ? members : machines.slice(0, 3)).filter(isReachable)
@@ -282,6 +295,7 @@ export function createCluster(
     inject,
     crashAtWrite,
     repairRestic,
+    spoil,
     breakRestic({ action, fault }: Extract<Step, { kind: 'break-restic' }>): void {
       const failure = {
         kind: 'unreachable',
@@ -322,6 +336,7 @@ export function createCluster(
       for (const cancel of cancelCrashes.splice(0)) cancel()
       isStoreStopped = false
       repairRestic()
+      spoil(undefined, 'none')
       await inject('repair', machines)
     },
     async advance(ms: number): Promise<void> {

@@ -1,6 +1,6 @@
 /** Draws what the operator does with the data of a folder that has `Backup=`, and faults that are aimed at it. */
 import type { Vocabulary } from './draw-commands.ts'
-import { backupPassword, resticActions, writeFates } from './script.ts'
+import { backupPassword, defects, resticActions, writeFates } from './script.ts'
 
 export const setBackupSecret = (folder: string): string =>
   `echo 'RESTIC_PASSWORD=${backupPassword}' | fleetctl secret set --yes ${folder}restic.env`
@@ -48,6 +48,22 @@ export function drawBackupRound(words: Vocabulary, others: Others): readonly str
   return weighted<() => readonly string[]>([
     [7, () => disturbed(move, 'live', 'check', 'final', 'final', 'install', 'install')],
     [1, () => disturbed(`fleetctl drain --yes --with-data ${home}`, 'final', 'install')],
+    [
+      3,
+      () => [
+        `spoil ${to} ${pick(...defects)}`,
+        ...disturbed(pick(move, move, `fleetctl drain --yes --with-data ${home}`, restore(to)), 'install'),
+        `sleep ${pick(1, 12, 20)}`,
+        'spoil m1 none',
+      ],
+    ],
+    [
+      1,
+      () => [
+        `fleetctl data backup ${unit}`,
+        `echo 'RESTIC_PASSWORD=stale' | fleetctl secret set --yes ${folder}restic.env`,
+      ],
+    ],
     [4, () => disturbed(restore(pick('', to)), 'stage', 'install', 'install')],
     [2, () => disturbed(`fleetctl data verify ${unit}`, 'verify')],
     [2, () => [maybe(0.4, breakRestic(pick(...resticActions))), `fleetctl data backup ${unit} ${maybe(0.5, '&')}`]],

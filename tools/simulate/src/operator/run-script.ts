@@ -250,6 +250,7 @@ const runStep = (
     })
     .with({ kind: 'break-restic' }, cluster.breakRestic)
     .with({ kind: 'repair-restic' }, cluster.repairRestic)
+    .with({ kind: 'spoil' }, ({ machine, defect }) => cluster.spoil(resolveMachine(machine), defect))
     .with({ kind: 'await' }, async ({ action }) => {
       const isRunning = () =>
         cluster.machines.some(({ daemon }) => [...daemon.backups.tasks].some((task) => task.action === action))

@@ -15,6 +15,9 @@ export type MachineFault = (typeof machineFaults)[number]
 export const writeFates = ['lost', 'kept', 'late'] as const
 export type WriteFate = (typeof writeFates)[number]
 
+/** Why a machine cannot run a database: it lacks the program, or the program exits there, before or after a write. */
+export const defects = ['lacks', 'exits', 'writes'] as const
+
 /** What restic does: a scheduled backup, or a task of a move or a restore. */
 export const resticActions = ['backup', 'live', 'check', 'stage', 'final', 'install', 'verify'] as const
 export type ResticAction = (typeof resticActions)[number]
@@ -35,6 +38,7 @@ export type Step =
   | { readonly kind: 'empty-disk'; readonly machine: string }
   | { readonly kind: 'crash-leader'; readonly write: number; readonly fate: WriteFate; readonly downSeconds: number }
   | { readonly kind: 'break-restic'; readonly action: ResticAction; readonly fault: 'fail' | 'hang' }
+  | { readonly kind: 'spoil'; readonly machine: string; readonly defect: (typeof defects)[number] | 'none' }
   | { readonly kind: 'await'; readonly action: ResticAction }
   | { readonly kind: 'stop-store' | 'start-store' | 'repair-restic' | 'check' | 'remedy' | 'settle' }
 
@@ -104,6 +108,7 @@ const parseStep = (words: readonly string[]): Step | undefined =>
       action,
       fault,
     }))
+    .with(['spoil', P.string, P.union(...defects, 'none')], ([kind, machine, defect]) => ({ kind, machine, defect }))
     .with(['await', P.union(...resticActions)], ([kind, action]) => ({ kind, action }))
     .with([P.union('stop-store', 'start-store', 'repair-restic', 'check', 'remedy', 'settle')], ([kind]) => ({ kind }))
     .otherwise(() => parseCommand(words, {}))

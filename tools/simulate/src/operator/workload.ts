@@ -15,6 +15,8 @@ export type WorkloadHost = {
   readonly modifiedAtMs: Map<string, number>
   /** The units that a backup keeps stopped now. */
   readonly paused: ReadonlySet<string>
+  /** As in the step `spoil`. */
+  readonly defect: () => string | undefined
   /** The values of the secrets that a unit with this text gets. */
   readonly secretsOf: (text: string) => readonly string[]
   readonly onEvent: (event: ProcessEvent, process: Process) => void
@@ -39,8 +41,20 @@ export function spawnWorkload(
   const [name, place] = state === undefined ? [volume, `volume:${volume}`] : [state, `state:${state}`]
   const data = name === undefined ? undefined : getOrCreate(directories, place, () => ({ name, place, written: '' }))
   const found = disk.get(place) ?? ''
-  const { start = 0, stop = 0, replay = 0, crash, work, status = 0, hang } = flags
-  const isBroken = hang !== undefined || host.secretsOf(text).some((value) => /^(?:PASSWORD=")?wrong/.test(value))
+  const defect = data && flags.work === undefined ? host.defect() : undefined
+  const {
+    start = 0,
+    stop = 0,
+    replay = 0,
+    crash = defect === undefined ? undefined : start + 0.5,
+    work,
+    status = 0,
+    hang,
+  } = flags
+  const isBroken =
+    hang !== undefined ||
+    (defect !== undefined && defect !== 'writes') ||
+    host.secretsOf(text).some((value) => /^(?:PASSWORD=")?wrong/.test(value))
   const process: Process = {
     unit,
     machine,

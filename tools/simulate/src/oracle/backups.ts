@@ -38,6 +38,11 @@ export function checkBackupCommand(observation: Observation, command: Command): 
   if (exit !== 0 || !ranAlone(observation, command)) return
   if (name === 'destroy' && !argv.includes('--have-backup-password') && hasBackupPassword(observation, command))
     report('data', 'password-deleted', `${line} deletes the password of the backups`)
+  const before = observation.commands[observation.commands.indexOf(command) - 1]
+  const hasBackup = before?.name === 'data backup' && before.output?.includes('is backed up') === true
+  const passwords = new Set(snapshots.map(({ access }) => access.password))
+  if (name === 'secret set' && hasBackup && /restic\.env: version \d+ is stored\n/.test(output) && passwords.size === 1)
+    report('data', 'password-replaced', `${line} replaces the password of the backups by another one`)
   if (name === 'data backup' && !hasFaultSince(observation, startMs) && !snapshots.some(({ atMs }) => atMs >= startMs))
     report('agreement', 'backup-not-done', `${line} has succeeded without a new snapshot`)
   if (name === 'data verify' && !isVerifiedSince(observation, startMs))
@@ -87,6 +92,9 @@ export async function checkDataList(observation: Observation): Promise<void> {
 /** No task takes longer, once the faults have ended. */
 const phaseMsMax = 25_000
 
+/** The default `ReadyTimeoutSec=`, the margin of the leader, and the time to notice both. */
+const trialMsMax = 245_000
+
 /** After the faults, each transfer ends or says what it waits for, and the units run unless a restore has failed. */
 export async function checkTransfersEnd(observation: Observation, repairedMs: number): Promise<void> {
   const { processes, nowMs, detectionMs, report } = observation
@@ -105,7 +113,8 @@ export async function checkTransfersEnd(observation: Observation, repairedMs: nu
     )
     if (isTransferring(entry)) {
       const hasMachine = phase === 'switch' || isConnected(observation, findMachine(observation, to))
-      if (phase !== 'admission' && !waitsForProcess && hasMachine)
+      const isOnTrial = phase === 'trial' && nowMs() - transfer.sinceMs < trialMsMax
+      if (phase !== 'admission' && !isOnTrial && !waitsForProcess && hasMachine)
         report('settling', 'transfer-stays', `the ${kind} of ${unit} stays in the phase ${phase}`)
       continue
     }

@@ -37,6 +37,11 @@ const flushMsMax = 3_600_000
 const host: Host = {
   root: '',
   mounts: () => parseMounts(readFileSync('/proc/self/mountinfo', 'utf8')),
+  async hasAccount(kind, name, signal) {
+    const { code } = await runCommand(['getent', kind === 'user' ? 'passwd' : 'group', '--', name], { signal })
+    // Only this code means that the name is unknown.
+    return code !== 2
+  },
   freeBytes(directory) {
     const { bavail, bsize } = statfsSync(directory)
     return bavail * bsize

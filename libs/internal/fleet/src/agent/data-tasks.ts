@@ -3,7 +3,7 @@
  * restores and verifications, and reports the results to the leader. See docs/decisions/043-backups.md.
  */
 import { isKvError } from '@cluster/kv'
-import { createTrigger, describeError, getOrCreate } from '@cluster/prelude'
+import { createTrigger, describeError, getOrCreate, messageOf } from '@cluster/prelude'
 import {
   type BackupOrders,
   type BackupRecord,
@@ -19,6 +19,7 @@ import {
   isTransferring,
   knowsRepository,
   mayDivergeOn,
+  phaseMeanings,
   runningVerificationOf,
   type Snapshot,
   type Transfer,
@@ -47,7 +48,7 @@ type Tracked = {
   task?: Task | undefined
   verification?: SideTask | undefined
   secretCheck?: SideTask | undefined
-  /** The invocations of the units when the final pass of this transfer began. */
+  /** The invocations of the units when the final pass, or the last comparison, of this transfer began. */
   stopped?: { readonly id: string; readonly invocations: readonly string[] } | undefined
   /** A unit of the set was running on this former home. It is reported until the record has it. */
   hasDiverged?: true | undefined
@@ -107,14 +108,27 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     }
   }
 
+  /** Gives the failure if the machine cannot get an image. Otherwise the units need not wait for it while they are down. */
+  async function pullImages({ needs = [] }: DataTask, signal: AbortSignal): Promise<DataTaskResult | undefined> {
+    for (const { unit, client, name: image } of needs) {
+      try {
+        if (client !== undefined) await context.units.pullImage({ client, image }, signal, unit)
+      } catch (error) {
+        const text = `the new machine cannot run ${unit}: ${messageOf(error)}`
+        return { failure: { kind: 'cannot-run', text, hint: 'pull it there, or name another machine' } }
+      }
+    }
+    return undefined
+  }
+
   async function runTask(job: string, task: DataTask, { sha256 }: Transfer['secret'], signal: AbortSignal) {
     try {
       if (dataJobs === undefined) return failed('this fleetd cannot run restic', 'run its units with systemd')
-      await installSecret(sha256, signal)
+      if (task.action !== 'compare') await installSecret(sha256, signal)
       const result = v.parse(taskResultSchema, await dataJobs.run(job, task, signal))
       if (task.action === 'install' && result.snapshot !== undefined)
         await context.inventory.noteRestore(task.set, result.setAside ?? [], signal)
-      return await masked(job, result, sha256)
+      return await masked(job, result.failure ? result : ((await pullImages(task, signal)) ?? result), sha256)
     } catch (error) {
       return await masked(job, failed(describeError(error).join(': ')), sha256)
     }
@@ -139,11 +153,11 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     if (stopped?.id === id && invocations.some((invocation) => !stopped.invocations.includes(invocation)))
       return { id, phase, result: failed('a unit was started on its machine during the move', 'run the command again') }
     if (!isOurs) return undefined
-    const needsStop = phase === 'final' || phase === 'install'
+    const needsStop = phaseMeanings[phase].mayRun === 'nowhere'
     if (state.task === undefined && (!needsStop || isDown)) {
       const task: Task = { id, phase, stop: new AbortController() }
       state.task = task
-      if (phase === 'final') state.stopped = { id, invocations }
+      if (phase === 'final' || phase === 'recall') state.stopped = { id, invocations }
       void runTask(job, taskOf(record, transfer), transfer.secret, task.stop.signal).then((result) => {
         task.result = result
         trigger.notify()
@@ -342,9 +356,10 @@ export function ordersOf(
 const environmentFileOf = ({ sha256 }: Transfer['secret']): string =>
   `${secretSetsDirectory}/${sha256}/${backupSecretName}`
 
-function taskOf({ set }: BackupRecord, { id, phase, snapshot, wanted, secret }: Transfer): DataTask {
+function taskOf({ set }: BackupRecord, { id, phase, snapshot, wanted, secret, needs }: Transfer): DataTask {
   const common = { id, set, environmentFile: environmentFileOf(secret) }
   if (phase === 'live') return { ...common, action: phase }
-  const isOfSnapshot = phase === 'check' || phase === 'final' || phase === 'install'
-  return isOfSnapshot && snapshot ? { ...common, action: phase, snapshot } : { ...common, action: 'stage', wanted }
+  if (phase === 'stage' || snapshot === undefined) return { ...common, action: 'stage', wanted, needs }
+  if (phase === 'check') return { ...common, action: phase, snapshot, needs }
+  return { ...common, action: phase === 'final' || phase === 'install' ? phase : 'compare', snapshot }
 }

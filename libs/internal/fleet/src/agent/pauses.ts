@@ -1,6 +1,6 @@
 /** Which units are down for a backup, a move with data or a restore. */
 import type { UnitFailureReason } from '@cluster/fleet-api'
-import { type BackupRecord, isPausedOn, isTransferring } from '@cluster/rollout'
+import { type BackupRecord, isBackupUnit, isOnTrial, isPausedOn, isTransferring } from '@cluster/rollout'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import { backupRecordOf, findSharedPlace } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
@@ -11,7 +11,8 @@ type Runtimes = ReadonlyMap<string, UnitRuntimeState>
 
 /** The units that a transfer keeps stopped on this machine: those of its set, and any other with one of its places. */
 export function pausedUnitsOf(view: ClusterView, { set, transfer }: BackupRecord, machine: string): readonly string[] {
-  if (transfer === undefined || !isPausedOn(transfer, machine)) return []
+  if (transfer === undefined || !isPausedOn(transfer, machine))
+    return isOnTrial(transfer) ? set.units.filter(isBackupUnit) : []
   if (machine !== transfer.from && !(machine === transfer.to && isTransferring(transfer))) return set.units
   const others = [...view.units.values()].filter((unit) => unit.machine === machine && findSharedPlace(unit, set))
   return [...new Set([...set.units, ...others.map(({ name }) => name)])]

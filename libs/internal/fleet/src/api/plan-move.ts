@@ -4,12 +4,13 @@
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import type { StepRequest } from '@cluster/rollout'
-import { type ClusterChange, createPlanner, type Policy, type Unit } from '@cluster/scheduler'
+import type { Policy } from '@cluster/scheduler'
 import { deriveConstraints, verdictText } from '@cluster/scheduler/internal'
 import { unitsWithOwnHome } from '../leader/placement/data-records.ts'
+import { findNewHome, plannerWithout } from '../leader/placement/new-home.ts'
 import { findMoveDestination } from '../leader/placement/placement-queries.ts'
-import { type ClusterView, toSchedulerState } from '../registry/cluster-view.ts'
-import { splitCompanions, withCompanions } from '../registry/data-copies.ts'
+import type { ClusterView } from '../registry/cluster-view.ts'
+import { splitCompanions } from '../registry/data-copies.ts'
 import type { DataRecordWrite } from '../registry/placement-codecs.ts'
 import { placementFactsOf } from '../registry/view-constraints.ts'
 import { type ErrorReply, errorReply, refusalReply } from './reply.ts'
@@ -106,38 +107,6 @@ function findTie(view: ClusterView, foreign: readonly string[], from: string, to
     elsewhere[0] ??
     all[0]
   return tie && { ...tie, isInTheWay: tie.machine === from || tie.machine !== (to ?? tie.machine) }
-}
-
-/** A planner in which these units have neither a machine nor a home, and are not placed. */
-function plannerWithout(view: ClusterView, policy: Policy, group: readonly string[]) {
-  const state = toSchedulerState(view)
-  const free = (unit: Unit): Unit => ({ ...unit, machine: undefined, constraints: undefined })
-  const units = state.units.map((unit) =>
-    group.includes(unit.name) ? { ...free(unit), targetState: 'inactive' as const } : unit,
-  )
-  return {
-    planner: createPlanner({ ...state, units }, policy),
-    instances: state.units.filter(({ name }) => group.includes(name)).map(free),
-  }
-}
-
-/** The machine other than `from` on which most of the unit's companions would run with it, if all were started. */
-function findNewHome(view: ClusterView, policy: Policy, name: string, from: string, to: string | undefined) {
-  const group = withCompanions(view, name)
-  const { planner, instances } = plannerWithout(view, policy, group)
-  let best: { readonly machine: string; readonly placed: number } | undefined
-  for (const candidate of to === undefined ? [undefined, ...view.machines.keys()] : [to]) {
-    const constraints = { move: { from, to: candidate } }
-    const changes = instances.map(
-      (unit): ClusterChange => ({ kind: 'put-unit', unit: { ...unit, targetState: 'launched', constraints } }),
-    )
-    const moves = planner.attempt(changes).moves.filter(({ unit }) => group.includes(unit))
-    const machine = moves.find(({ unit }) => unit === name)?.to
-    if (machine === undefined || machine === from || (candidate !== undefined && machine !== candidate)) continue
-    if (moves.length > (best?.placed ?? 0)) best = { machine, placed: moves.length }
-    if (moves.length === instances.length) break
-  }
-  return best?.machine
 }
 
 /** Says why the units do not fit on `to`, or on any other machine. */

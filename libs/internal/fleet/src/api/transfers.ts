@@ -8,6 +8,7 @@ import {
   isUntouched,
   isUpdating,
   type Proposal,
+  phaseMeanings,
   revisionInstances,
   standingFailureOf,
   type Transfer,
@@ -26,6 +27,7 @@ import {
   homeOfSet,
   secretOf,
 } from '../leader/backups/backup-queries.ts'
+import { readMachineNeeds } from '../leader/backups/machine-needs.ts'
 import { backupRecordOf, isBackupJob, type NamedBackupRecord } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { splitCompanions } from '../registry/data-copies.ts'
@@ -78,7 +80,7 @@ export const cancelTransfer: RouteHandler<'cancelTransfer'> = (context, call) =>
   return changeRecord(context, call, call.input.isDryRun, async (_view, { record }) => {
     const { set, transfer } = record
     if (!isTransferring(transfer)) return refuse({ kind: 'no-transfer', unit: set.unit })
-    if (transfer.phase === 'switch') return refuse({ kind: 'data-arrived', unit: set.unit })
+    if (phaseMeanings[transfer.phase].hasSwitched) return refuse({ kind: 'data-arrived', unit: set.unit })
     if (!hasWayBack(transfer)) return refuse({ kind: 'no-way-back', unit: set.unit })
     const failure = { kind: 'canceled', text: `${call.user} has canceled it` } as const
     return ok(withFailedTransfer(record, transfer, failure, Math.floor(context.nowMs())))
@@ -188,9 +190,15 @@ function planTransfer(
   const rival = findTransferRival(view, set, { kind, from, to })
   if (rival !== undefined) return refuse({ kind: 'data-rival', unit, machine: to, detail: rival })
   const { home, owner } = view.records
-  const apart = splitCompanions(view, unit).foreign.filter((peer) => (home.get(peer) ?? to) !== to)
+  const { foreign: peers } = splitCompanions(view, unit)
+  const apart = peers.filter((peer) => (home.get(peer) ?? to) !== to)
   const tiedApplications = apart.length === 0 ? undefined : [...new Set(apart.flatMap((peer) => owner.get(peer) ?? []))]
-  const common = { kind, from, to, isForced: asked.isForced || undefined, tiedApplications }
+  const isInitial = (keepsStopped && before !== undefined && isUntouched(before)) || undefined
+  const needs = staysHome && !isInitial ? undefined : readMachineNeeds(view, set)
+  // What the preview says about the units of other applications holds only for this machine.
+  const mayChoose = needs !== undefined && peers.length === 0 && (asked.to === undefined || asked.mayChooseAnother)
+  const target = { to, needs, passedOver: mayChoose ? [] : undefined }
+  const common = { kind, from, ...target, isForced: asked.isForced || undefined, tiedApplications }
   if (kind === 'move') return ok({ ...common, phase: 'live' })
   const known = [latest ?? [], lastRun?.snapshots ?? []].flat().filter(({ id }) => id.startsWith(named ?? ''))
   const snapshot = named === undefined ? latest : known[0]
@@ -200,7 +208,7 @@ function planTransfer(
     wanted: named ?? latest?.id,
     snapshot,
     keepsStopped: keepsStopped || undefined,
-    isInitial: (keepsStopped && before !== undefined && isUntouched(before)) || undefined,
+    isInitial,
   })
 }
 
@@ -222,7 +230,8 @@ export async function planInitialRestores(
   return units.flatMap(({ name: job, text }) => {
     const [set, secret] = isBackupJob(job) ? [backupSetOf(after, job, application), secretOf(text)] : []
     if (set === undefined || secret === undefined || set.writers.some((unit) => view.units.has(unit))) return []
-    const transfer = { id: String(sinceMs), kind: 'restore', phase: 'stage', sinceMs, secret } as const
+    const target = { needs: readMachineNeeds(after, set), passedOver: [] }
+    const transfer = { id: String(sinceMs), kind: 'restore', phase: 'stage', sinceMs, secret, ...target } as const
     return { job, record: { set, sinceMs, copies: [], transfer: { ...transfer, keepsStopped: true, isInitial: true } } }
   })
 }
@@ -247,7 +256,7 @@ export function toBackup(job: string, record: BackupRecord): FleetBackup {
   }
 }
 
-const toTransfer = ({ secret, wanted, isForced, isInitial, ...shown }: Transfer) => shown
+const toTransfer = ({ secret, wanted, isForced, isInitial, needs, passedOver, trialUnits, ...shown }: Transfer) => shown
 
 function toVerification(verification: Verification) {
   const { secret, unfit, ...shown } = verification

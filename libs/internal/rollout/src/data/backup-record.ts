@@ -2,7 +2,13 @@
 import * as v from 'valibot'
 import type { Stored } from '../facts/fact.ts'
 import { backupSetSchema } from './backup-set.ts'
-import { backupResultSchema, dataFailureSchema, snapshotSchema, taskResultSchema } from './data-job.ts'
+import {
+  backupResultSchema,
+  dataFailureSchema,
+  machineNeedSchema,
+  snapshotSchema,
+  taskResultSchema,
+} from './data-job.ts'
 
 const names = v.array(v.string())
 const flag = v.optional(v.literal(true))
@@ -11,6 +17,9 @@ const flag = v.optional(v.literal(true))
  * The phases of a transfer. A move takes `live`, `check`, `admission`, `final`, `install` and `switch`; a restore takes
  * `stage`, `admission`, `install` and `switch`. `admission` waits for the budget and for running jobs. `switch` changes
  * the home. The others are the actions of a `DataTask`.
+ *
+ * If the old home could run the units, `trial` then waits until the new one does. If they fail there, `inspect` compares
+ * their data with what was installed, `recall` stops them and compares again, and `return` changes the home back.
  */
 export const transferPhases = [
   'live',
@@ -20,9 +29,39 @@ export const transferPhases = [
   'final',
   'install',
   'switch',
+  'trial',
+  'inspect',
+  'recall',
+  'return',
   'done',
   'failed',
 ] as const
+
+type PhaseMeaning = {
+  /** Where the units may run. `home`: wherever they are placed. */
+  readonly mayRun: 'home' | 'nowhere' | 'from' | 'to'
+  /** The machine that has a task. If the units may run nowhere, the task begins when they have stopped. */
+  readonly taskOn?: 'from' | 'to'
+  /** The units may have started on the new machine, so only a comparison of their data allows a way back. */
+  readonly hasSwitched?: true
+}
+
+/** What follows from each phase. */
+export const phaseMeanings: Readonly<Record<(typeof transferPhases)[number], PhaseMeaning>> = {
+  live: { mayRun: 'home', taskOn: 'from' },
+  check: { mayRun: 'home', taskOn: 'to' },
+  stage: { mayRun: 'home', taskOn: 'to' },
+  admission: { mayRun: 'home' },
+  final: { mayRun: 'nowhere', taskOn: 'from' },
+  install: { mayRun: 'nowhere', taskOn: 'to' },
+  switch: { mayRun: 'to', hasSwitched: true },
+  trial: { mayRun: 'to', hasSwitched: true },
+  inspect: { mayRun: 'to', taskOn: 'to', hasSwitched: true },
+  recall: { mayRun: 'nowhere', taskOn: 'to', hasSwitched: true },
+  return: { mayRun: 'from', hasSwitched: true },
+  done: { mayRun: 'home' },
+  failed: { mayRun: 'home' },
+}
 
 /** The `SecretSet=` of the backup's service, with the version and `--only` of its secret. */
 const secretSchema = v.object({ sha256: v.string(), version: v.number(), only: names })
@@ -48,6 +87,12 @@ const transferSchema = v.object({
   snapshot: v.optional(snapshotSchema),
   /** The leader grants it to `to`. */
   secret: secretSchema,
+  /** What `to` must have. Absent in a restore at a home that the units have had. */
+  needs: v.optional(v.array(machineNeedSchema)),
+  /** Present if the operator has named no machine: those that have failed the check, after which the leader chose another. */
+  passedOver: v.optional(names),
+  /** The units that must run on `to`, or else the set goes back. Absent if the old home is no alternative. */
+  trialUnits: v.optional(names),
   isForced: flag,
   /** `restore`: present if the home was silent when the restore began. Any other home stops the units before it changes. */
   homeAnswer: v.optional(homeAnswerSchema),
@@ -181,9 +226,14 @@ export const isTransferring = (transfer: Transfer | undefined): transfer is Tran
 /** Whether the agent of a machine must keep the units of a transfer stopped. */
 export function isPausedOn(transfer: Transfer | undefined, machine: string): boolean {
   if (transfer === undefined || transfer.phase === 'done') return false
-  if (transfer.phase === 'switch') return machine !== transfer.to
-  return transfer.keepsStopped === true || transfer.phase === 'final' || transfer.phase === 'install'
+  const { mayRun } = phaseMeanings[transfer.phase]
+  if (mayRun === 'to' || mayRun === 'from') return machine !== transfer[mayRun]
+  return transfer.keepsStopped === true || mayRun === 'nowhere'
 }
+
+/** Whether the new machine may run the units, but may yet lose them again. It makes no backup meanwhile. */
+export const isOnTrial = (transfer: Transfer | undefined): boolean =>
+  transfer?.trialUnits !== undefined && phaseMeanings[transfer.phase].mayRun === 'to'
 
 /** Whether a restore has left this machine while it was silent, and no unit has been seen running there since. */
 export const mayDivergeOn = ({ copies, transfer }: BackupRecord, machine: string): boolean =>
@@ -194,9 +244,9 @@ export const mayDivergeOn = ({ copies, transfer }: BackupRecord, machine: string
   copies.some((copy) => copy.machine === machine && copy.wasSilent && !copy.hasDiverged)
 
 /** The machine whose agent runs the task of the present phase; `undefined` if the phase has none. */
-export function taskMachineOf({ phase, from, to }: Transfer): string | undefined {
-  if (phase === 'live' || phase === 'final') return from
-  return phase === 'check' || phase === 'stage' || phase === 'install' ? to : undefined
+export function taskMachineOf(transfer: Transfer): string | undefined {
+  const { taskOn } = phaseMeanings[transfer.phase]
+  return taskOn && transfer[taskOn]
 }
 
 /** A verification that a machine is carrying out. */

@@ -58,7 +58,11 @@ const failureKinds = [
   'pause-limit',
   /** A unit with data has not been ready for an hour, so it is not stopped. */
   'not-ready',
+  /** The machine lacks a user, a group, a program or an image of the units. */
+  'cannot-run',
   // The leader ends a transfer for these reasons.
+  /** A unit has failed on the new machine before it changed any data, so the set has gone back. */
+  'does-not-run',
   'canceled',
   'machine-lost',
   /** The home became silent during a restore on another machine, before it had stopped the units. */
@@ -116,6 +120,17 @@ export type BackupOrders = {
   readonly confirmedAtMs?: number | undefined
 }
 
+export const machineNeedSchema = v.object({
+  unit: v.string(),
+  kind: v.picklist(['user', 'group', 'program', 'image']),
+  name: v.string(),
+  /** The program that runs an image. */
+  client: v.optional(v.string()),
+})
+
+/** Something without which a unit cannot start on a machine. */
+export type MachineNeed = Stored<typeof machineNeedSchema>
+
 /** A verification, or one part of a transfer, on one machine. A task may be stopped at any moment, and may be run again. */
 export type DataTask = {
   /** The ID of the transfer or of the verification. */
@@ -123,6 +138,8 @@ export type DataTask = {
   readonly set: BackupSet
   /** The path of the secret `restic.env` on this machine. */
   readonly environmentFile: string
+  /** `check` and `stage` fail with `cannot-run` if the machine lacks one of these. */
+  readonly needs?: readonly MachineNeed[] | undefined
 } & (
   | /** Takes a snapshot while the units run. It is not consistent, and only shortens the final pass. */
   { readonly action: 'live' }
@@ -136,6 +153,8 @@ export type DataTask = {
   | { readonly action: 'stage'; readonly wanted?: string | undefined }
   /** Stages the snapshot unless that is done, and puts it in each place while the units are stopped. */
   | { readonly action: 'install'; readonly snapshot: Snapshot }
+  /** Succeeds only if the places are known to be as `install` has left them. After a boot, that is not known. */
+  | { readonly action: 'compare'; readonly snapshot: Snapshot }
   /** Checks the repository, and restores the snapshot into a scratch directory. It takes no lock, and touches no place. */
   | { readonly action: 'verify'; readonly snapshot: Snapshot }
 )

@@ -29,6 +29,10 @@ const nothingSeen: BackupObservation = {
   objection: () => undefined,
   hasStopped: () => true,
   hasArrived: () => false,
+  hasUnplaced: false,
+  alternative: () => undefined,
+  workingUnits: () => [],
+  trial: () => ({ isReady: true, failure: undefined, minReadyMs: 0, readyTimeoutMs: 0 }),
 }
 
 it.each([

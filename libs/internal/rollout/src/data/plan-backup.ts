@@ -1,6 +1,7 @@
 /**
  * The leader's decisions about one backup set: it stores what the agents report, and takes a transfer through its phases.
- * The home changes only after a complete copy is in place, so a transfer that fails leaves the unit where it was.
+ * The home changes only after a complete copy is in place, so a transfer that fails leaves the unit where it was. It
+ * changes back only if the new machine has reported that its stopped units have not changed that copy.
  */
 import { groupBy } from '@cluster/prelude'
 import type { ApplicationState } from '../application.ts'
@@ -12,12 +13,23 @@ import {
   destroyingRefusal,
   isTransferring,
   knowsRepository,
+  phaseMeanings,
   secretCheckMs,
   type Transfer,
   taskMachineOf,
 } from './backup-record.ts'
 import type { BackupSet } from './backup-set.ts'
 import { type DataFailure, type DataTaskResult, pauseWaitMsMax } from './data-job.ts'
+
+/** How the `trialUnits` of a transfer fare on the new machine. Those that are no longer launched do not count. */
+export type TrialObservation = {
+  readonly isReady: boolean
+  /** A unit whose start has failed, once no other one is starting. */
+  readonly failure: { readonly unit: string; readonly text: string } | undefined
+  /** The highest `MinReadySec=` and `ReadyTimeoutSec=` of the units. */
+  readonly minReadyMs: number
+  readonly readyTimeoutMs: number
+}
 
 /** What the leader knows about a backup set at one moment. */
 export type BackupObservation = {
@@ -46,6 +58,13 @@ export type BackupObservation = {
   readonly hasStopped: (machine: string) => boolean
   /** Whether this machine is the home of the units, and no other machine has one of them. */
   readonly hasArrived: (machine: string) => boolean
+  /** Whether a unit that should have a machine has none. */
+  readonly hasUnplaced: boolean
+  /** The best machine for the units other than these; `undefined` if none fits. */
+  readonly alternative: (avoid: readonly string[]) => string | undefined
+  /** The launched units of the set that have neither failed nor finished on this machine. */
+  readonly workingUnits: (machine: string) => readonly string[]
+  readonly trial: (units: readonly string[], machine: string) => TrialObservation
   /** Milliseconds since the Unix epoch. */
   readonly nowMs: number
 }
@@ -55,6 +74,14 @@ const initialGraceMs = 300_000
 /** While the units are stopped, a restore gets `BackupPauseSec=` and the time that its size needs at this rate. */
 const slowestBytesPerMs = 2048
 const copiesMax = 20
+/** A unit may fail once while something that it needs still looks for it at its old home. */
+const trialMsMin = 10_000
+/** Added to the limits of a trial and of a comparison. By default, systemd gives a start or a stop 90 s. */
+const marginMs = 120_000
+/** How long a return waits for the old home to get the units. It may have lost the room for them. */
+const placementMsMax = 20_000
+/** The failures of a check that another machine may not have. */
+const faultsOfMachine: readonly DataFailure['kind'][] = ['cannot-run', 'restic-missing', 'no-space']
 
 /** The record that should be stored; `undefined` to delete it. It is `record` itself if nothing changes. */
 export function planBackupRecord(record: BackupRecord | undefined, seen: BackupObservation): BackupRecord | undefined {
@@ -168,39 +195,31 @@ export const withFailedTransfer = (
 })
 
 function advance(record: BackupRecord, transfer: Transfer, seen: BackupObservation): BackupRecord {
-  const { id, kind, phase, from, to } = transfer
+  const { kind, phase, from, to } = transfer
   const { nowMs } = seen
-  const enter = (next: Transfer['phase'], more?: Partial<Transfer>): BackupRecord => ({
-    ...record,
-    transfer: { ...transfer, ...more, phase: next, sinceMs: nowMs },
-  })
+  const enter = (next: Transfer['phase'], more?: Partial<Transfer>): BackupRecord =>
+    inPhase(record, { ...transfer, ...more }, next, nowMs)
   if (to === undefined)
     return seen.machine === undefined ? record : enter(phase, { from: seen.machine, to: seen.machine })
-  if (phase === 'switch') {
-    if (!seen.hasArrived(to)) return record
-    const wasSilent =
-      transfer.homeAnswer !== undefined || (kind === 'restore' && !seen.hasStopped(from ?? '')) || undefined
-    const hasDiverged = transfer.homeAnswer === 'unit' || undefined
-    const left: DataCopy[] =
-      from === undefined || from === to
-        ? []
-        : [{ kind: 'left-behind', machine: from, atMs: nowMs, wasSilent, hasDiverged }]
-    return { ...enter('done', { keepsStopped: undefined }), copies: [...record.copies, ...left].slice(-copiesMax) }
-  }
+  if (phaseMeanings[phase].hasSwitched) return advanceAfterSwitch(record, transfer, to, seen)
 
-  const resultOn = (machine: string | undefined): DataTaskResult | undefined => {
-    const task = machine === undefined ? undefined : seen.report(machine)?.task
-    return task?.id === id && task.phase === phase ? task.result : undefined
-  }
   // The old home of a move reports a failure if a unit was started there after the final pass.
-  const result = resultOn(taskMachineOf(transfer))
+  const result = resultOn(taskMachineOf(transfer), transfer, seen)
   const failure =
     result?.failure ??
-    (kind === 'move' ? resultOn(from)?.failure : undefined) ??
+    (kind === 'move' ? resultOn(from, transfer, seen)?.failure : undefined) ??
     findObstacle(record, transfer, to, seen)
-  if (failure !== undefined) return withFailedTransfer(record, transfer, failure, nowMs)
+  if (failure !== undefined) {
+    const mayChoose = (phase === 'check' || phase === 'stage') && faultsOfMachine.includes(failure.kind)
+    const passedOver = mayChoose && transfer.passedOver !== undefined ? [...transfer.passedOver, to] : undefined
+    const other = passedOver && seen.alternative(passedOver)
+    return other === undefined
+      ? withFailedTransfer(record, transfer, failure, nowMs)
+      : enter(phase, { to: other, passedOver })
+  }
   if (phase === 'admission') {
-    if (seen.isAdmitted(transfer)) return enter(kind === 'move' ? 'final' : 'install')
+    if (seen.isAdmitted(transfer))
+      return enter(kind === 'move' ? 'final' : 'install', { trialUnits: trialUnitsOf(transfer, seen) })
     return nowMs < transfer.sinceMs + pauseWaitMsMax ? record : withFailedTransfer(record, transfer, notAdmitted, nowMs)
   }
   if (result?.snapshot === undefined || (phase === 'install' && mayStillRunAtHome(transfer, seen))) {
@@ -231,6 +250,95 @@ const notAdmitted: DataFailure = {
   text: 'for a day, a running job or a budget has not allowed the units to stop',
   hint: 'see what is in the way with "fleetctl status", or add --force',
 }
+
+const inPhase = (
+  record: BackupRecord,
+  transfer: Transfer,
+  phase: Transfer['phase'],
+  sinceMs: number,
+): BackupRecord => ({
+  ...record,
+  transfer: { ...transfer, phase, sinceMs },
+})
+
+function resultOn(
+  machine: string | undefined,
+  { id, phase }: Transfer,
+  seen: BackupObservation,
+): DataTaskResult | undefined {
+  const task = machine === undefined ? undefined : seen.report(machine)?.task
+  return task?.id === id && task.phase === phase ? task.result : undefined
+}
+
+function trialUnitsOf(transfer: Transfer, { isLost, workingUnits }: BackupObservation): Transfer['trialUnits'] {
+  const { from, to } = transfer
+  const hasOtherCopy = from !== undefined && from !== to && hasWayBack(transfer) && !isLost(from)
+  const working = hasOtherCopy ? workingUnits(from) : []
+  return working.length > 0 ? working : undefined
+}
+
+/** The record at the end of a transfer that leaves an unused copy on a machine. */
+function withCopyOn(
+  record: BackupRecord,
+  machine: string | undefined,
+  atMs: number,
+  marks?: Pick<DataCopy, 'wasSilent' | 'hasDiverged'>,
+): BackupRecord {
+  if (machine === undefined) return record
+  return {
+    ...record,
+    copies: [...record.copies, { kind: 'left-behind', machine, atMs, ...marks } as const].slice(-copiesMax),
+  }
+}
+
+/** The phases from `switch` on. In any doubt the units stay on the new machine, which may have the only copy of a write. */
+function advanceAfterSwitch(
+  record: BackupRecord,
+  transfer: Transfer,
+  to: string,
+  seen: BackupObservation,
+): BackupRecord {
+  const { kind, phase, from = to, trialUnits, sinceMs, isInitial, homeAnswer } = transfer
+  const { nowMs } = seen
+  const elapsedMs = nowMs - sinceMs
+  const enter = (next: Transfer['phase'], failure = transfer.failure) =>
+    inPhase(record, { ...transfer, failure }, next, nowMs)
+  const wasSilent =
+    homeAnswer !== undefined || (phase === 'switch' && kind === 'restore' && !seen.hasStopped(from)) || undefined
+  const stay = (): BackupRecord => {
+    const done = inPhase(record, { ...transfer, keepsStopped: undefined, failure: undefined }, 'done', nowMs)
+    return withCopyOn(done, from === to || isInitial ? undefined : from, nowMs, {
+      wasSilent,
+      hasDiverged: homeAnswer === 'unit' || undefined,
+    })
+  }
+  if (phase === 'return') {
+    const isBack = seen.hasArrived(from) && (!seen.hasUnplaced || elapsedMs >= placementMsMax)
+    return isBack ? withCopyOn(enter('failed'), to, nowMs) : record
+  }
+  if (phase === 'switch' && !seen.hasArrived(to)) return record
+  const isSameSet = seen.set !== undefined && contentOf(seen.set) === contentOf(record.set)
+  const isDisturbed = !isSameSet || seen.applicationState === 'destroying' || [from, to].some(seen.isLost)
+  if (trialUnits === undefined || wasSilent || isDisturbed) return stay()
+  if (phase === 'switch') return enter('trial')
+
+  const { isReady, failure, minReadyMs, readyTimeoutMs } = seen.trial(trialUnits, to)
+  if (phase === 'trial') {
+    if (failure !== undefined && elapsedMs >= trialMsMin) return enter('inspect', doesNotRun(failure))
+    return elapsedMs >= (isReady ? minReadyMs : readyTimeoutMs + marginMs) ? stay() : record
+  }
+  if (phase === 'inspect' && isReady) return stay()
+  const result = resultOn(to, transfer, seen)
+  if (result === undefined) return elapsedMs < record.set.pauseMs + marginMs ? record : stay()
+  if (result.snapshot === undefined || result.failure !== undefined) return stay()
+  return enter(phase === 'inspect' ? 'recall' : 'return')
+}
+
+const doesNotRun = ({ unit, text }: NonNullable<TrialObservation['failure']>): DataFailure => ({
+  kind: 'does-not-run',
+  text: `${unit} does not run on the new machine: ${text}`.slice(0, 2000),
+  hint: 'repair that machine, or name another; the copy there is unused: fleetctl data list',
+})
 
 const pauseLimit: DataFailure = {
   kind: 'pause-limit',

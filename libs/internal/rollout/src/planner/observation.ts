@@ -129,6 +129,8 @@ export type Observation = {
   readonly request: (unit: string) => StepRequest | undefined
   /** The move with data or the restore that is under way for the unit, if this is the unit with `Backup=`. */
   readonly transfer: (unit: string) => Transfer | undefined
+  /** When a transfer has last taken the unit towards another machine, in milliseconds since the Unix epoch; 0 if none has. */
+  readonly transferredAtMs: (unit: string) => number
   /** The invocation of the backup that asks to stop the unit, or has stopped it, if this is the unit with `Backup=`. */
   readonly backupPause: (unit: string) => string | undefined
   /** The ID of the newest stored order for the unit on this machine. */

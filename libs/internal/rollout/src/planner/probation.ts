@@ -92,7 +92,10 @@ export function planProbation(round: Round, application: Application, all: reado
   const isProven = round.nowMs >= provenAtMs && !groups.some((group) => isUntried(round, group))
   if (isProven) return { after: { ...withLastRecord(rest, { failure: undefined }), good: newest?.number }, wakeAtMs }
   if (newest?.failure !== undefined) return { wakeAtMs }
-  const servers = instances.filter(({ unit, availability }) => !isJob(unit) && availability !== 'unplaced')
+  // After a move with data, the machine is as likely a cause as the revision.
+  const servers = instances
+    .filter(({ unit, availability }) => !isJob(unit) && availability !== 'unplaced')
+    .filter(({ unit }) => round.cluster.transferredAtMs(unit.name) <= Number(newest?.atMs))
   const counted = addCrashes(
     application,
     servers.flatMap((each) =>

@@ -25,9 +25,11 @@ import type { DataRecordWrite } from '../../registry/placement-codecs.ts'
 import { unitsNeededByJob } from '../../registry/ready-instances.ts'
 import type { LeaderContext } from '../context.ts'
 import { unitsWithOwnHome } from '../placement/data-records.ts'
+import { findNewHome } from '../placement/new-home.ts'
 import { findMoveDestination } from '../placement/placement-queries.ts'
 import { backupSetOf, findTransferRival, homeOfSet } from './backup-queries.ts'
 import { observeVerification } from './observe-verification.ts'
+import { observeTrial, planReturn, workingUnitsOf } from './trial.ts'
 
 /** The loss of a machine is confirmed by time alone, so a transfer is looked at this often. */
 const transferPollMs = 1000
@@ -53,8 +55,7 @@ export function writeBackupRecords(leader: LeaderContext): Promise<void> {
       const before = view.records.backup.get(job)
       // A unit that cannot be read is not a unit that is gone.
       if ([job, ...(before?.set.units ?? [])].some((unit) => view.unreadableUnits.has(unit))) continue
-      for (const write of before === undefined ? [] : newHomes(view, before))
-        await swapDataRecord(registry.engine.keys, write, signal)
+      if (before !== undefined) await changeHome(leader, view, before)
       const hasRepository = backedUp.has(view.records.owner.get(job) ?? '')
       const seen = { ...observeBackup(view, policy, job, before), hasRepository, isLost, nowMs }
       const planned = planBackupRecord(before, seen)
@@ -90,6 +91,16 @@ export function writeBackupRecords(leader: LeaderContext): Promise<void> {
         return records.backup.size > 0 || ('unit' in key && isBackupJob(key.unit))
       }),
   })
+}
+
+/** The writes of the phases `switch` and `return`. Each round makes those that are still missing. */
+async function changeHome({ registry: { engine }, signal }: LeaderContext, view: ClusterView, record: BackupRecord) {
+  const { ended, leaving, toPlace } = planReturn(view, record)
+  const { from = '', to = '' } = record.transfer ?? {}
+  for (const unit of ended) await engine.keys.ended(unit).delete({ signal })
+  for (const write of newHomes(view, record)) await swapDataRecord(engine.keys, write, signal)
+  for (const unit of leaving) await engine.unschedule(unit, to, signal)
+  for (const unit of toPlace) await engine.schedule(unit, from, signal)
 }
 
 function observeBackup(
@@ -137,8 +148,19 @@ function observeBackup(
     hasStopped: (id) =>
       view.machines.has(id) &&
       (stored?.writers ?? []).every((name) => hasEnded(view.states.get(name)?.get(id)?.activeState ?? 'inactive')),
+    hasUnplaced: record !== undefined && planReturn(view, record).unplaced.length > 0,
+    alternative(avoid) {
+      if (record?.transfer === undefined) return undefined
+      const { set, transfer } = record
+      const hasRival = (to: string): boolean => findTransferRival(view, set, { ...transfer, to }) !== undefined
+      const unfit = [...avoid, ...[...view.machines.keys()].filter(hasRival)]
+      return findNewHome(view, policy, unit, transfer.from ?? '', undefined, unfit)
+    },
+    workingUnits: (home) => (stored === undefined ? [] : workingUnitsOf(view, stored, home)),
+    trial: (trialUnits, to) => observeTrial(view, trialUnits, to),
     hasArrived: (to) =>
       record !== undefined &&
+      planReturn(view, record).ended.length === 0 &&
       newHomes(view, record).length === 0 &&
       names.every(
         (name) =>
@@ -168,10 +190,11 @@ function observePause(view: ClusterView, job: string, set: BackupSet): BackupObs
   return { pausesInStep: true, admittedPause: hasStep ? asked : undefined }
 }
 
-/** The writes that give a set the home to which its transfer has brought the data. */
+/** The writes that give a set the home to which its transfer has brought the data, or its old home again. */
 function newHomes(view: ClusterView, { set, transfer }: BackupRecord): readonly DataRecordWrite[] {
-  if (transfer?.phase !== 'switch') return []
+  if (transfer?.phase !== 'switch' && transfer?.phase !== 'return') return []
+  const after = transfer.phase === 'switch' ? transfer.to : transfer.from
   return unitsWithOwnHome(view, set.unit)
-    .map((unit) => ({ key: 'home' as const, unit, before: view.records.home.get(unit), after: transfer.to }))
+    .map((unit) => ({ key: 'home' as const, unit, before: view.records.home.get(unit), after }))
     .filter(({ before, after }) => before !== after)
 }

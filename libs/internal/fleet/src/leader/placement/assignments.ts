@@ -7,14 +7,7 @@
  */
 
 import { getOrCreate, groupBy, isClusterError } from '@cluster/prelude'
-import {
-  groupOf,
-  isPausedOn,
-  isTransferring,
-  knowsRepository,
-  mayDivergeOn,
-  taskSecretsOf,
-} from '@cluster/rollout'
+import { groupOf, isPausedOn, isTransferring, knowsRepository, mayDivergeOn, taskSecretsOf } from '@cluster/rollout'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { ObservedCluster, RegistryChange } from '../../observed-cluster.ts'
 import { clusterVersionOf } from '../../registry/cluster-version.ts'

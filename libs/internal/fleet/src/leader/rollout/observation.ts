@@ -167,6 +167,12 @@ export function createObservation(input: ObservationInput): Observation {
       const { job = unit, record } = backupRecordOf(view, unit) ?? {}
       return ofUnit(job, record?.set.unit === unit && isTransferring(record.transfer) ? record.transfer : undefined)
     },
+    transferredAtMs(unit) {
+      const { job = unit, record } = backupRecordOf(view, unit) ?? {}
+      const { from, to, phase, failure, sinceMs = 0 } = record?.transfer ?? {}
+      const hasStayed = from === to || (phase === 'failed' && failure?.kind !== 'does-not-run')
+      return ofUnit(job, hasStayed ? 0 : sinceMs)
+    },
     backupPause(unit) {
       const { job = unit, record } = backupRecordOf(view, unit) ?? {}
       return ofUnit(job, record?.set.unit === unit ? askedPauseOf(view, job) : undefined)
