@@ -28,7 +28,10 @@ export async function checkOutcome(observation: Observation, command: Command): 
   const alive = observation.processes.filter(({ endMs }) => endMs === undefined)
   const named = alive.filter(({ unit }) => namesExactly(command, unit))
   const older = (each: Process): boolean => each.startMs < startMs
-  const destination = findMachine(observation, argv.at(-1))?.name
+  const destination = findMachine(
+    observation,
+    argv.findLast((word) => !word.startsWith('-')),
+  )?.name
   const wrong = await match(name)
     .with(P.union('stop', 'unload', 'destroy', 'restart'), () => describe(named.find(older)))
     .with('drain', () => describe(alive.find(({ machine, text }) => argv.includes(machine) && !isGlobal(text))))
