@@ -189,7 +189,8 @@ function stepsOfOtherGroups({ cluster, plannedSteps }: Round, group: string): re
 /** The other units that a step takes down: the companions of a move, or the units that systemd restarts with this one. */
 function interruptedUnits({ cluster }: Round, { unit, machine }: Instance, { kind }: Step): readonly string[] {
   // A backup, a move with data and a restore stop no companion of another application.
-  const isOwn = (name: string): boolean => [undefined, cluster.owner(unit.name)].includes(cluster.owner(name))
+  const application = cluster.owner(unit.name)
+  const isOwn = (name: string): boolean => cluster.owner(name) === undefined || cluster.owner(name) === application
   if (kind === 'transfer') return cluster.companionsOf(unit.name).filter(isOwn)
   if (stepKinds[kind].takesCompanions) return cluster.companionsOf(unit.name)
   return restartedWith(cluster, unit.name, machine).map(({ name }) => name)

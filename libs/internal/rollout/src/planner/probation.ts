@@ -91,11 +91,11 @@ export function planProbation(round: Round, application: Application, all: reado
   const wakeAtMs = earliestAfter(round.nowMs, [provenAtMs])
   const isProven = round.nowMs >= provenAtMs && !groups.some((group) => isUntried(round, group))
   if (isProven) return { after: { ...withLastRecord(rest, { failure: undefined }), good: newest?.number }, wakeAtMs }
-  if (newest?.failure !== undefined) return { wakeAtMs }
+  if (newest === undefined || newest.failure !== undefined) return { wakeAtMs }
   // After a move with data, the machine is as likely a cause as the revision.
   const servers = instances
     .filter(({ unit, availability }) => !isJob(unit) && availability !== 'unplaced')
-    .filter(({ unit }) => round.cluster.transferredAtMs(unit.name) <= Number(newest?.atMs))
+    .filter(({ unit }) => round.cluster.transferredAtMs(unit.name) <= newest.atMs)
   const counted = addCrashes(
     application,
     servers.flatMap((each) =>
