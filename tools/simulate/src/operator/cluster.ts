@@ -32,6 +32,7 @@ type Machine = ObservedMachine & {
   disconnectedMs: number
   connectedMs: number
   unreachableMs: number
+  offlineMs: number
   /** Set after a crash of its fleetd: when systemd starts it again. */
   restartAtMs?: number | undefined
 }
@@ -105,6 +106,7 @@ export function createCluster(
         ...(Number(memberCount) > 0 && { [isAgent ? 'remoteStore' : 'store']: membership }),
         ...(Number(memberCount) > 0 && links.portsOf(index)),
         readLog: async function* () {},
+        probePort,
       },
     })
     const host: WorkloadHost & BackupHost = {
@@ -153,7 +155,21 @@ export function createCluster(
       disconnectedMs: 0,
       connectedMs: 0,
       unreachableMs: 0,
+      offlineMs: 0,
     }
+  }
+
+  /** A machine without fleetd is still on the network. One that fleetd reboots has no outage, and is not. */
+  function isOnline({ daemon, isCut, outage }: Machine): boolean {
+    return !isCut && (outage === undefined ? daemon.isRunning() : outage === 'kill-fleetd' || outage === 'stop-fleetd')
+  }
+
+  async function probePort({ address, port }: { readonly address: string; readonly port: number }) {
+    const machine = machines.find((each) => each.address === address && isOnline(each))
+    if (machine === undefined) return 'none'
+    const hasPort = (each: Process): boolean =>
+      each.machine === machine.name && Object.values(machine.systemd.runtimeOf(each.unit)?.ports ?? {}).includes(port)
+    return processes.some((each) => isListening(each) && hasPort(each)) ? 'accepted' : 'reset'
   }
 
   function largeFilesOf(id: string): Omit<LargeFileOptions, 'storage'> {
@@ -203,6 +219,7 @@ export function createCluster(
       if (isUnavailable) machine.disconnectedMs = clock.nowMs()
       else machine.connectedMs = clock.nowMs()
       if (!isReachable(machine)) machine.unreachableMs = clock.nowMs()
+      if (!isOnline(machine)) machine.offlineMs = clock.nowMs()
       // Each call wakes all watchers.
       if (unavailable.get(machine) !== isUnavailable) machine.daemon.kv.setUnavailable(isUnavailable)
       unavailable.set(machine, isUnavailable)

@@ -76,6 +76,17 @@ export function drawBackupRound(words: Vocabulary, others: Others): readonly str
         maybe(0.6, 'repair m1 m2 m3 m4 m5'),
       ],
     ],
+    // The home is silent, and its units go on writing. Without a pause, it still counts as up when the command is typed.
+    [
+      3,
+      () => [
+        `${pick('kill-fleetd', 'stop-fleetd')} ${home}`,
+        maybe(0.7, 'sleep 20'),
+        pick(restore(''), restore(to), `fleetctl move --yes --leave-data ${unit}`),
+        maybe(0.5, `${restore(pick('', to))} --force`),
+        maybe(0.6, 'repair m1 m2 m3 m4 m5'),
+      ],
+    ],
     [
       2,
       () => [

@@ -184,6 +184,35 @@ export function composeProject(draw: Draw): Folder {
   return { name: 'wiki/', deployment: 'apply', files: files.flatMap((each) => each || []) }
 }
 
+/** Two Compose projects on one network, which ties them to one machine. The first to be applied creates it. */
+export function projectsOnOneNetwork(draw: Draw): readonly Folder[] {
+  const project = (name: string, port: number, backup: string): Folder => {
+    const ports = (number: number) => `PublishPort=${number}:80 Port=${number} HealthCheck=tcp Network=front`
+    const db = file(
+      `${name}/${name}-db.compose`,
+      'database',
+      'Volume=pages:/data',
+      ports(port),
+      databaseSettings(draw),
+      backup,
+    )
+    const web = file(`${name}/${name}-web.compose`, 'server', ports(port + 3000), 'Restart=always ReadyTimeoutSec=20')
+    return { name: `${name}/`, deployment: 'apply', files: draw.chance(0.4) ? [db, web] : [db] }
+  }
+  const projects = [
+    project('wiki', 5434, backupSettings(draw)),
+    project('blog', 5435, draw.maybe(0.6, backupSettings(draw))),
+  ]
+  return draw.chance(0.5) ? projects : projects.reverse()
+}
+
+/** A second copy of the database of `wiki/`, which names the same volume by mistake. Its plan must be refused. */
+export const secondCopy = [
+  'write trial/trial.service Volume=wiki_pages:/data Port=5434',
+  'fleetctl apply --dry-run trial/',
+  'rm trial/trial.service',
+]
+
 /** A database alone, with companions, as the instances of a template, or in a container. */
 function folderWithBackups(draw: Draw): Folder {
   const { chance, maybe, pick } = draw

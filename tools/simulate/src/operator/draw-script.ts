@@ -2,7 +2,15 @@
 import { createDraw } from './draw.ts'
 import { drawBackupRound, setBackupSecret } from './draw-backups.ts'
 import { createVocabulary, drawnCommands, drawPrediction, type Vocabulary } from './draw-commands.ts'
-import { composeProject, drawEdit, drawFolders, type Folder, hasBackup } from './draw-folders.ts'
+import {
+  composeProject,
+  drawEdit,
+  drawFolders,
+  type Folder,
+  hasBackup,
+  projectsOnOneNetwork,
+  secondCopy,
+} from './draw-folders.ts'
 import { writeFates } from './script.ts'
 import { stemOf } from './unit-files.ts'
 
@@ -11,7 +19,8 @@ export function drawScript(seed: number): readonly string[] {
   const { pick, maybe, weighted } = draw
   const machineCount = pick(1, 2, 2, 3, 3, 3, 3, 4, 4, 5)
   const members = machineCount < 3 ? pick(1, 1, 0) : pick(3, 3, 0)
-  const folders = seed % 8 === 7 ? [composeProject(draw)] : drawFolders(draw)
+  const isShared = seed % 16 === 11
+  const folders = isShared ? projectsOnOneNetwork(draw) : seed % 8 === 7 ? [composeProject(draw)] : drawFolders(draw)
   // Each version of a large file is hashed on every member, so only a quarter of the seeds have one.
   if (members > 0 && seed % 4 === 0) for (const folder of folders) addLargeFile(folder)
   const wordsOf = (folder: Folder) => createVocabulary(draw, folder, machineCount)
@@ -45,6 +54,7 @@ export function drawScript(seed: number): readonly string[] {
       [folder.files.some(hasData) ? 3 : 0, () => drawEmptiedDisk(words, folder, update)],
       [1, () => [`verify fleetctl ${drawPrediction(words)}`]],
       [1, () => ['remedy']],
+      [isShared ? 3 : 0, () => secondCopy],
     ])
     lines.push(...round(), maybe(0.3, 'sleep 1', 'sleep 5', 'sleep 20'), maybe(0.25, 'check'))
   }

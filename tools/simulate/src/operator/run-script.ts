@@ -5,6 +5,7 @@ import type { Clock } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude'
 import { match } from 'ts-pattern'
 import { checkAgreement } from '../oracle/agreement.ts'
+import { checkAdvice, checkSavedTogether, watchOtherApplications } from '../oracle/applications.ts'
 import { checkBackupCommand, checkSaved } from '../oracle/backups.ts'
 import { checkBudget } from '../oracle/budget.ts'
 import { createDataCheck } from '../oracle/data.ts'
@@ -14,6 +15,7 @@ import { queryJson } from '../oracle/outputs.ts'
 import { verifyPrediction } from '../oracle/predictions.ts'
 import { type Failure, failureKey } from '../oracle/promises.ts'
 import { checkSettles, typeRemedies } from '../oracle/settling.ts'
+import { checkOldInstance } from '../oracle/silent-homes.ts'
 import { checkStart } from '../oracle/starts.ts'
 import { checkVersions } from '../oracle/versions.ts'
 import { checkDependentJobs, checkServerStop, checkWork } from '../oracle/work.ts'
@@ -73,6 +75,7 @@ function createRun(settings: Settings) {
     (machine, units) => {
       log(`    ${machine} saves the data of ${units.join(' ')}`)
       checkSaved(operator, machine, units)
+      checkSavedTogether(operator, units)
     },
     (machine, directory) => {
       log(`    ${machine} deletes ${directory.place}`)
@@ -96,6 +99,7 @@ function createRun(settings: Settings) {
     log(`    ${machine} ${unit} v${flags.version ?? 0} ${event}${event === 'end' ? ` (${status ?? 'killed'})` : ''}`)
     checkData.onEvent(operator, event, process)
     if (event === 'start') checkStart(operator, process)
+    if (event === 'start') checkOldInstance(operator, process)
     if (event !== 'stop') return
     checkWork(operator, process)
     checkDependentJobs(operator, process)
@@ -126,12 +130,15 @@ function createRun(settings: Settings) {
     const command: Command = { name, argv, origin, startMs: clock.nowMs(), files: new Map(files) }
     commands.push(command)
     if (origin !== 'script') log(`  $ fleetctl ${argv.join(' ')}`)
+    const isWatched = origin === 'remedy' || name === 'move' || name.startsWith('data ')
+    const checkOthers = isWatched ? await watchOtherApplications(operator, argv) : undefined
     const { exit, stdout, stderr } = await execute(cluster.operatorClient, { ...step, argv })
     Object.assign(command, { exit, endMs: clock.nowMs(), output: `${stdout}${stderr}` })
     for (const line of `${stdout}${stderr}`.split('\n')) if (line !== '') log(`  | ${line}`)
     log(`  | ${name} exits with ${exit}`)
     checkBackupCommand(operator, command)
-    await Promise.all([checkOutcome(operator, command), checkVersions(operator, command)])
+    checkAdvice(operator, argv, stderr)
+    await Promise.all([checkOutcome(operator, command), checkVersions(operator, command), checkOthers?.(command)])
     return command
   }
 

@@ -65,6 +65,8 @@ export type ObservedMachine = {
   readonly connectedMs: number
   /** When it last was down, cut off or without fleetd. An outage of the whole store does not count. */
   readonly unreachableMs: number
+  /** When it last was off or cut off, so that its address gave no answer. */
+  readonly offlineMs: number
 }
 
 /** A command that the operator has typed. The last three fields are absent while it runs. */

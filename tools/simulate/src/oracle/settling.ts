@@ -3,9 +3,11 @@
 import { type ClusterProblem, withUnitProblems } from '@cluster/fleet-ops/internal'
 import { splitWords } from '../operator/script.ts'
 import { checkAgreement } from './agreement.ts'
+import { checkAdvice } from './applications.ts'
 import { checkTransfersEnd } from './backups.ts'
 import { isConnected, lastChangeMs, type Operator, readyTimeoutMs } from './observation.ts'
 import { isTransferring, isUpdating, queryData, queryJson } from './outputs.ts'
+import { checkFormerHomes } from './silent-homes.ts'
 
 const pollMs = 6000
 /** Longer than any update or series of reboots that a script can ask for. */
@@ -63,6 +65,7 @@ export async function checkSettles(operator: Operator): Promise<void> {
   const repairedMs = operator.nowMs()
   const isAtRest = await settle(operator)
   await operator.wait(checkTransfersEnd(operator, repairedMs))
+  await operator.wait(checkFormerHomes(operator))
   await checkAgreement(operator)
   const treated = await typeRemedies(operator)
   // A command may end before its effect on other units begins, and the cluster then only seems to be at rest.
@@ -162,6 +165,7 @@ export async function typeRemedies(operator: Operator): Promise<readonly Cluster
   const treated: ClusterProblem[] = []
   const typed = new Set<string>()
   for (const trouble of (await readTroubles(operator)).slice(0, 4)) {
+    checkAdvice(operator, [trouble.about ?? ''], trouble.next)
     for (const line of /^fleetctl (.*)/
       .exec(commandOf(hasLostData(trouble) ? (trouble.remedy.lastResort ?? {}) : trouble.remedy))?.[1]
       ?.split(' && fleetctl ') ?? []) {
