@@ -257,3 +257,10 @@ it('a renamed container stays with its volume', () =>
     mv notes/pg.container notes/pg2.container
     fleetctl apply --yes --prune notes/
   `))
+
+it('the script of two applications on one network deploys both and restores, so that it checks something', async () => {
+  const script = readFileSync(`${regressionFolder}/data.two-applications-on-one-network.txt`, 'utf8')
+  const { succeeded } = await runner.run(scriptLines(script))
+  expect(succeeded.filter((name) => name === 'apply')).toHaveLength(2)
+  expect(succeeded).toContain('data restore')
+})

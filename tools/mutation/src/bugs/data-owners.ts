@@ -43,8 +43,8 @@ export const dataOwnerBugs: readonly PlantedBug[] = [
     about: 'a restore sets back the application that shares a network',
     promise: ['ARCHITECTURE.md', 'stops a unit of another application, or changes its data or its home'],
     file: 'libs/internal/fleet/src/registry/data-copies.ts',
-    find: 'if (foreign.length === 0) return { own: group, foreign }',
-    replace: 'if (foreign.length >= 0) return { own: group, foreign }',
+    find: 'group.filter((name) => (owner.get(name) ?? ours) !== ours)',
+    replace: 'group.filter((name) => false && name !== ours)',
     test: ['apps/fleetctl/test/tied-applications.test.ts', 'on the same network alone'],
   },
   {

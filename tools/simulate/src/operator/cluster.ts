@@ -37,6 +37,9 @@ type Machine = ObservedMachine & {
   restartAtMs?: number | undefined
 }
 
+/** Every machine has the workload's image, which is in no registry. */
+const resolveTag = async () => ({ kind: 'failed', text: 'no registry', isPresent: true, isDenied: false }) as const
+
 const daemonReloadMs = 500
 const watchBatchMs = 50
 const requestMs = 10
@@ -88,6 +91,8 @@ export function createCluster(
     const agentView = isWorker && view === 'slice' ? 'slice' : 'auto'
     const refuse = () => Promise.reject(new Error('the membership of the simulated store is fixed'))
     const membership = { list: listMembers, remove: refuse }
+    const linkPorts = links.portsOf(index)
+    const streamPorts = linkPorts?.streamPorts && { ...linkPorts.streamPorts, resolveTag }
     const daemon: TestMachine = createTestMachine({
       clock,
       kv: connect(),
@@ -104,7 +109,7 @@ export function createCluster(
       largeFiles: network.members.size === 0 ? undefined : largeFilesOf,
       ports: {
         ...(Number(memberCount) > 0 && { [isAgent ? 'remoteStore' : 'store']: membership }),
-        ...(Number(memberCount) > 0 && links.portsOf(index)),
+        ...(Number(memberCount) > 0 && { ...linkPorts, streamPorts }),
         readLog: async function* () {},
         probePort,
       },

@@ -14,7 +14,10 @@ export function renderComposeProject(path: string, files: ReadonlyMap<string, Se
     own.flatMap(([, { Network }]) => (Network ? [[Network, { external: true }]] : [])),
   )
   return new Map([
-    [`${folder}compose.yaml`, JSON.stringify({ services, volumes: { pages: null }, networks }, undefined, 2)],
+    [
+      `${folder}compose.yaml`,
+      JSON.stringify({ name: folder.slice(0, -1), services, volumes: { pages: null }, networks }, undefined, 2),
+    ],
     [`${folder}.env`, own.map(([file, { Password = '' }]) => `${variableOf(file)}=${Password}\n`).join('')],
   ])
 }
