@@ -42,7 +42,7 @@ it('a stalled command ends although it ignores SIGINT, and its child keeps its o
 
 it('the input and output of a grandchild count as progress', async () => {
   const [stop, started] = [new AbortController(), new EventEmitter()]
-  const script = `top=$$; sh -c "head -c 1000000 /dev/zero > /dev/null; echo $top; exec sleep 600" & trap "kill $!" INT; wait`
+  const script = `trap 'kill $!' INT; top=$$; sh -c "head -c 1000000 /dev/zero > /dev/null; echo $top; exec sleep 600" & wait`
   const running = runCommand(['sh', '-c', script], {
     signal: stop.signal,
     onLine: (line) => started.emit('line', line),

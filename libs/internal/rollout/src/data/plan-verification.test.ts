@@ -89,7 +89,7 @@ it.each<[string, Partial<VerificationObservation>, string]>([
   ['gets the data of another set', { isReceiving: (machine) => machine === 'm2' }, 'running m3'],
   ['was the last one', { eligible: () => ['m1'] }, 'no-machine m2'],
   ['does not answer for a day', { nowMs: 24 * hourMs }, 'failed m2'],
-])('if the machine of a verification %s, the state is %j', (_, seen, state) => {
+])('if the machine of a verification %s, the leader decides whether it goes on there', (_, seen, state) => {
   expect(stateOf(plan(running, seen))).toBe(state)
 })
 
