@@ -1,4 +1,4 @@
-/** What `fleet-data` needs of the outside world. `adapters/` has the real implementations, and `test/` the fakes. */
+/** What `fleet-data` needs of the outside world. `adapters/` has the real implementations, and libs/testing/support/backup the fakes. */
 import type { Stream } from 'node:stream'
 import type { Clock } from '@cluster/prelude'
 import type { BackupSet } from '@cluster/rollout'

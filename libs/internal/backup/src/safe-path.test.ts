@@ -8,8 +8,8 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
+import { createWorld } from '@cluster/testing/support/backup-world'
 import { expect, it } from 'vitest'
-import { createWorld } from '../test/world.ts'
 import { inspect, openDirectory, openPlace, removeTree, resolveLinks, walk } from './safe-path.ts'
 
 const machineWith = (files: Readonly<Record<string, string>>) => createWorld().machine('node1', files)

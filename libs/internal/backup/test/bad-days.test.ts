@@ -3,10 +3,10 @@
  * that need a cluster, and tools/gates/test/bad-days.test.ts binds each row to its tests.
  */
 import { rmSync } from 'node:fs'
+import { createWorld, cutPowerInSwap, job } from '@cluster/testing/support/backup-world'
 import { assert, expect, it, vi } from 'vitest'
 import { resticRepository } from '../src/adapters/restic.ts'
-import { cutPowerInSwap } from './power-cut.ts'
-import { createWorld } from './world.ts'
+import { DataFailureError } from '../src/failure.ts'
 
 vi.mock('node:fs', { spy: true })
 // restic is installed in no directory of this path.
@@ -47,6 +47,21 @@ it.each([
   repository.fault = undefined
   const { snapshot } = await home.backup()
   expect(completeIds()).toEqual([snapshot?.id])
+})
+
+it('the new snapshot counts although the deletion of old ones stalls, and a pass that stalls fails', async () => {
+  const { home, repository, good, completeIds } = await withBackup()
+  const stalled = new DataFailureError({ kind: 'stalled', text: 'restic has made no progress' })
+  let reported: unknown
+  repository.before = async (operation) => {
+    if (operation !== 'forget') return
+    reported = await home.jobs.readResult(job)
+    throw stalled
+  }
+  const { snapshot } = await home.backup()
+  expect([reported, completeIds()]).toMatchObject([{ snapshot }, [good.id, snapshot?.id]])
+  repository.before = (operation) => operation === 'save' && Promise.reject(stalled)
+  expect((await home.backup()).failure?.kind).toBe('stalled')
 })
 
 type Setup = Awaited<ReturnType<typeof withBackup>>

@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { chmodSync, existsSync, rmSync, statSync, symlinkSync } from 'node:fs'
 import type { BackupSet } from '@cluster/rollout'
+import { createWorld } from '@cluster/testing/support/backup-world'
 import { assert, expect, it } from 'vitest'
-import { createWorld } from './world.ts'
 
 const copy = '/var/lib/db/.fleet-copy'
 const state = (name: string, excludes: string[] = []) => ({ place: { kind: 'state', name }, excludes }) as const

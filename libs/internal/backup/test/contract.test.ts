@@ -1,5 +1,5 @@
+import { createFakeRepository } from '@cluster/testing/support/backup-world'
 import { describe } from 'vitest'
-import { createFakeRepository } from './fake-repository.ts'
 import { testRepositoryContract } from './repository-contract.ts'
 
 describe('the fake repository', () =>

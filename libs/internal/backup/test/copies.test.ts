@@ -1,10 +1,10 @@
 /** `data remove` on real files. */
 import { existsSync, symlinkSync, utimesSync } from 'node:fs'
 import type { CopyTask, InventoryEntry } from '@cluster/rollout'
+import { createWorld, type Machine } from '@cluster/testing/support/backup-world'
 import type { DataPlace } from '@cluster/unit-file/internal'
 import { expect, it } from 'vitest'
 import { runCopyTask } from '../src/index.ts'
-import { createWorld, type Machine } from './world.ts'
 
 const state = (name: string): DataPlace => ({ kind: 'state', name })
 const path = (path: string): DataPlace => ({ kind: 'path', path })

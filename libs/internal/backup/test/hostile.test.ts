@@ -3,10 +3,9 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, lstatSync, mkdirSync, readdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { BackedUpPlace } from '@cluster/rollout'
+import type { FakeNode } from '@cluster/testing/support/backup-world'
+import { createWorld, cutPowerInSwap, type Machine } from '@cluster/testing/support/backup-world'
 import { assert, describe, expect, it, vi } from 'vitest'
-import type { FakeNode } from './fake-repository.ts'
-import { cutPowerInSwap } from './power-cut.ts'
-import { createWorld, type Machine } from './world.ts'
 
 vi.mock('node:fs', { spy: true })
 

@@ -1,8 +1,8 @@
 import { symlinkSync } from 'node:fs'
 import { type BackupSet, readBackupSet } from '@cluster/rollout'
+import { createWorld, job } from '@cluster/testing/support/backup-world'
 import { readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { assert, expect, it } from 'vitest'
-import { createWorld, job } from './world.ts'
 
 const files = {
   '/var/lib/db/base/1': 'rows',

@@ -1,6 +1,6 @@
 import { chmodSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
+import { createWorld, job } from '@cluster/testing/support/backup-world'
 import { assert, expect, it } from 'vitest'
-import { createWorld, job } from './world.ts'
 
 it('a backup stops the unit for its second pass only, and another machine restores it', async () => {
   const { machine, repository } = createWorld()

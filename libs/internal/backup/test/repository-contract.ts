@@ -1,10 +1,10 @@
 /** What `fleet-data` relies on in a `Repository`. The fake passes it in `npm test`, and restic in the suite `restic`. */
 import { chmodSync, linkSync, lstatSync, mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs'
+import { createWorld, type Machine } from '@cluster/testing/support/backup-world'
 import { assert, expect, it } from 'vitest'
 import type { Repository, RepositoryCall, SaveRequest } from '../src/ports.ts'
 import { openDirectory, openPlace } from '../src/safe-path.ts'
 import { literalPattern } from '../src/snapshots.ts'
-import { createWorld, type Machine } from './world.ts'
 
 /** A repository that does not exist yet. */
 export type Subject = {

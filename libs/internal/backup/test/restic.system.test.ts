@@ -3,11 +3,11 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { systemClock as clock } from '@cluster/prelude'
 import type { BackupResult } from '@cluster/rollout'
+import { createWorld, type Machine } from '@cluster/testing/support/backup-world'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { machinePorts } from '../src/index.ts'
 import { removeTree, resolveLinks } from '../src/safe-path.ts'
 import { testRepositoryContract } from './repository-contract.ts'
-import { createWorld, type Machine } from './world.ts'
 
 vi.setConfig({ testTimeout: 180_000 })
 

@@ -1,8 +1,8 @@
 import { readdirSync, statSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
+import { createWorld } from '@cluster/testing/support/backup-world'
 import { assert, expect, it } from 'vitest'
 import { DataFailureError } from '../src/failure.ts'
-import { createWorld } from './world.ts'
 
 const gibibyte = 2 ** 30
 

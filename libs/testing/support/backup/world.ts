@@ -1,20 +1,22 @@
 /**
  * Runs the real `runBackup` and `runTask` without root, restic or systemd. A machine is a temporary directory with real
- * files, and the machines of a world share a fake repository and a clock. See `program.test.ts` for examples.
+ * files, and the machines of a world share a fake repository and a clock. libs/internal/backup/test has examples.
  */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
+import type { DataContext, DataPorts, Mount, VolumeStorage } from '@cluster/backup'
+import { createDataJobs, failureOf, runBackup, runTask } from '@cluster/backup'
 import type { Clock } from '@cluster/prelude'
 import type { BackupOrders, BackupSet, DataTask, DataTaskResult } from '@cluster/rollout'
-import { createManualClock } from '@cluster/testing'
 import { onTestFinished } from 'vitest'
-import { createDataJobs, failureOf, runBackup, runTask } from '../src/index.ts'
-import type { DataContext, DataPorts } from '../src/ports.ts'
-import type { Mount, VolumeStorage } from '../src/storage.ts'
+import { createManualClock } from '../../src/manual-clock.ts'
 import { createFakeRepository } from './fake-repository.ts'
 import { createFakeUnits } from './fake-units.ts'
+
+export { createFakeRepository, type FakeNode } from './fake-repository.ts'
+export { cutPowerInSwap } from './power-cut.ts'
 
 export const job = 'fleet-backup-db.service'
 const environmentFile = '/run/restic.env'
@@ -111,8 +113,8 @@ export function createWorld(changes: Partial<BackupSet> = {}) {
       ...more,
     })
     /** Writes the orders, as the agent does. */
-    const order = (orders: Partial<BackupOrders> = {}) =>
-      jobs.writeOrders(job, { set, mayCreateRepository: true, starting: [], ...orders })
+    const order = (orders: Partial<BackupOrders> = {}, service = job) =>
+      jobs.writeOrders(service, { set, mayCreateRepository: true, starting: [], ...orders })
     /** Runs a task, and gives a failure as its result, as the program does. */
     function task(action: Action, more: Partial<DataContext> = {}): Promise<DataTaskResult> {
       const whole: DataTask = { id: 'transfer-1', set, environmentFile, ...action }
@@ -125,7 +127,7 @@ export function createWorld(changes: Partial<BackupSet> = {}) {
       /** Makes a directory count as a mount point. */
       mount: (directory: string, type = 'ext4') => void disk.mounts.push({ path: path(directory), type }),
       async backup(orders: Partial<BackupOrders> = {}, more: Partial<DataContext> = {}) {
-        await order(orders)
+        await order(orders, more.job)
         return runBackup(context(more))
       },
       /** The tasks of a restore, up to the first that fails. */

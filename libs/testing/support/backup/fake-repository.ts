@@ -1,4 +1,4 @@
-/** A repository in memory that saves and restores real files. `repository-contract.ts` keeps it true to restic. */
+/** A repository in memory that saves and restores real files. The contract in libs/internal/backup/test keeps it true to restic. */
 import { createHash } from 'node:crypto'
 import {
   chmodSync,
@@ -13,11 +13,9 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
+import type { Repository, RepositoryCall, SaveRequest, StoredSnapshot } from '@cluster/backup'
+import { classifyResticError, DataFailureError, damaged, openDirectory } from '@cluster/backup'
 import { isPathWithin } from '@cluster/prelude'
-import { classifyResticError, DataFailureError, damaged } from '../src/failure.ts'
-import type { Repository, RepositoryCall, SaveRequest } from '../src/ports.ts'
-import { openDirectory } from '../src/safe-path.ts'
-import type { StoredSnapshot } from '../src/snapshots.ts'
 
 /** One entry of a snapshot. `content` is the text of a file, or the target of a link. Equal `inode`s are hard links. */
 export type FakeNode = {
@@ -40,8 +38,6 @@ const errorLines = {
   'repository-full': 'Save(<data/1>) returned error, retrying after 1s: write /repository: no space left on device',
   locked: 'unable to create lock in backend: repository is already locked exclusively by PID 7 on node9',
 }
-
-export type FakeRepository = ReturnType<typeof createFakeRepository>
 
 export function createFakeRepository() {
   const state = {

@@ -1,6 +1,7 @@
 /** A service manager in memory, in which a start waits behind the gate of a pause. */
+
+import type { ServiceState, Units } from '@cluster/backup'
 import type { Clock } from '@cluster/prelude'
-import type { ServiceState, Units } from '../src/ports.ts'
 
 const running = {
   isOneshot: false,
