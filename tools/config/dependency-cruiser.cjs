@@ -69,6 +69,8 @@ const fleet = '^libs/internal/fleet/src/'
 /** Pure code of the leader, with which the API answers what the leader would do. */
 const leaderQueries = [
   'backups/backup-queries',
+  'backups/machine-needs',
+  'placement/new-home',
   'placement/data-records',
   'placement/incremental-plan',
   'placement/placement-queries',
