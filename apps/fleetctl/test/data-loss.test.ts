@@ -243,3 +243,56 @@ describe('data remove', () => {
     expect(disks()).toEqual([[], [], []])
   })
 })
+
+describe('a new application', () => {
+  /** The cluster has nothing of the application but its secret, and the repository has `rows`. */
+  async function openWithSnapshots() {
+    const shop = await openShop()
+    await shop.succeed('data backup db')
+    await shop.succeed('destroy --yes --data --have-backup-password shop/')
+    await shop.succeed(
+      'secret set --yes shop/restic.env',
+      'RESTIC_REPOSITORY=/mnt/backup\nRESTIC_PASSWORD=sesame-sesame\n',
+    )
+    const served = () => shop.cluster.runsOn('db.service').map((at) => shop.cluster.machine(at).systemd.disk.get(place))
+    return { ...shop, served }
+  }
+
+  it.each([
+    ['apply --restore', () => 'apply --restore shop/', ['rows']],
+    ['data restore', (output: string) => commandIn(output, 'data restore'), ['rows']],
+    ['move --leave-data', (output: string) => commandIn(output, 'move'), [undefined]],
+  ])('does not start empty beside its snapshots, until %s', async (_, remedyIn, data) => {
+    const { run, succeed, served, world, home } = await openWithSnapshots()
+    const count = home.backups.repository.length
+    const applied = await run('apply --yes shop/')
+    expect(applied).toMatchObject({ exit: 1, output: expect.stringMatching(/would start empty.*apply --restore/s) })
+    expect((await run('apply --yes shop/')).exit).toBe(1)
+    await advance(world, 30_000)
+    expect([served(), home.backups.repository.length]).toEqual([[], count])
+    await succeed(`${remedyIn((await run('status')).output)} --yes`)
+    await advance(world, 10_000)
+    expect(served()).toEqual(data)
+    await succeed('status')
+  })
+
+  it('waits for a minute for a repository that does not answer, and starts at the next apply', async () => {
+    const { cluster, run, succeed } = await openBackupWorld()
+    for (const { backups } of cluster.machines) backups.faults.set('survey', 'hang')
+    expect(await run('apply --yes shop/')).toMatchObject({
+      exit: 1,
+      output: expect.stringContaining('not answered within 60 s'),
+    })
+    expect(cluster.runsOn('db.service')).toEqual([])
+    for (const { backups } of cluster.machines) backups.faults.clear()
+    expect(await succeed('apply --yes shop/')).toContain('db.service is backed up')
+  })
+
+  it('starts once Backup= is taken out', async () => {
+    const { run, succeed, served, world } = await openWithSnapshots()
+    await run('apply --yes shop/')
+    world.files.set('shop/db.service', unsaved)
+    await succeed('apply --yes --prune shop/')
+    expect(served()).toHaveLength(1)
+  })
+})

@@ -104,6 +104,8 @@ describe('the first backup', () => {
     await onHome('mv /usr/bin/restic.away /usr/bin/restic')
     await sh('fleetctl uncordon node3')
     expect(applied).toEqual(failure(/restic is not installed on node2.*apt-get install restic/s))
+    await sh('fleetctl apply --yes notes/')
+    await untilRunning('m2')
     await onHome(
       `cd /var/lib/counter; mkdir cache; echo big > cache/film
       echo secret > private; chmod 600 private; ln private link; chown --reference . private

@@ -1,8 +1,10 @@
 /** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
+
 import { type ApplicationInstance, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api'
 import { downgradeCommand, secretsOfCause } from '@cluster/rollout'
 import { isLoginSecret } from '@cluster/unit-file/internal'
 import { warnOfAnonymousVolumes } from '../anonymous-volumes.ts'
+import { describeFailedSurvey } from '../data/backups.ts'
 import { renderFailedTransfer } from '../data/outcome-text.ts'
 import { type ApplicationOutcome, instancesOf, isAbsent } from '../effects/rollout.ts'
 import { describeRemedy, type Remedy } from '../health/remedy.ts'
@@ -122,6 +124,10 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
       ]
     }
     case 'restore-failed':
+      if (backup?.transfer?.isSurvey) {
+        const { summary, next, startEmpty } = describeFailedSurvey(backup, backup.transfer)
+        return [`${revision} waits for data`, `${backup.unit} ${summary}`, ...[next, startEmpty].map(describeRemedy)]
+      }
       return [
         `${revision} waits for data`,
         ...(backup?.transfer ? renderFailedTransfer(backup.unit, backup.transfer) : []),

@@ -52,7 +52,8 @@ export async function* watchApplication(
       const { backups = [] } = await fleet.listHomes(signal)
       for (const backup of backups.filter(({ application }) => application === name)) {
         const transfer = findActiveTransfer(backup)
-        if (transfer !== undefined) yield { kind: 'transferring', unit: backup.unit, transfer, waitsFor: [] }
+        if (transfer !== undefined && !transfer.isSurvey)
+          yield { kind: 'transferring', unit: backup.unit, transfer, waitsFor: [] }
         // The update would wait for these units for ever.
         if (findFailedRestore(backup) !== undefined) outcome ??= { kind: 'restore-failed', status, backup }
       }

@@ -140,8 +140,25 @@ const phaseTexts: Readonly<Record<DataTransfer['phase'], string>> = {
 }
 
 /** `move to ID: checking the new machine` */
-export const describeTransfer = ({ kind, to, phase, failure }: DataTransfer): string =>
-  `${kind}${to === undefined ? '' : ` ${kind === 'move' ? 'to' : 'on'} ${to}`}: ${phaseTexts[phase]}${failure && phase === 'failed' ? `: ${failure.text}` : ''}`
+export const describeTransfer = ({ kind, to, phase, failure, isSurvey }: DataTransfer): string =>
+  isSurvey
+    ? `first start: ${failure?.text ?? 'looking for earlier backups'}`
+    : `${kind}${to === undefined ? '' : ` ${kind === 'move' ? 'to' : 'on'} ${to}`}: ${phaseTexts[phase]}${failure && phase === 'failed' ? `: ${failure.text}` : ''}`
+
+/** Why the new units of a set do not start, and the ways on: the usual one first, and last the one that gives data up. */
+export function describeFailedSurvey({ unit, application }: FleetBackup, { to, failure }: DataTransfer) {
+  const startEmpty = { text: 'to start it empty', command: command('move', shellQuoted(unit), to, '--leave-data') }
+  if (failure?.kind === 'has-snapshots') {
+    const restore = {
+      text: `to start it with that data, apply ${application} again with "apply --restore", or`,
+      command: restoreCommand(unit),
+    }
+    return { summary: `would start empty, and stays stopped: ${failure.text}`, next: restore, startEmpty }
+  }
+  const summary = `stays stopped until it is known whether its repository has backups of it: ${failure?.text}`
+  const next = { text: `${failure?.hint ?? 'mend the cause'}; then apply ${application} again`, command: undefined }
+  return { summary, next, startEmpty }
+}
 
 /** One line for `status`: the age of the newest copy, and the transfer that is under way. */
 export function describeBackup(backup: FleetBackup, nowMs: number): string {

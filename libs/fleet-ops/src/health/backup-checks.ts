@@ -5,6 +5,7 @@ import { isBackupUnit, localRepositoryHint, phaseMeanings } from '@cluster/rollo
 import { isMachineUp, type MachinesById, machineArgument, machinesById } from '../cluster/machine-label.ts'
 import {
   backupCommand,
+  describeFailedSurvey,
   describeNewestCopy,
   describeTransfer,
   findActiveTransfer,
@@ -19,6 +20,7 @@ import { leaveDataCommand } from '../explain/unit-data.ts'
 import { shellQuoted } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
 import { type ClusterProblem, subjectText } from './problem.ts'
+import { describeRemedy } from './remedy.ts'
 import type { WorkInProgress } from './transitions.ts'
 import type { UnitHealth } from './unit-health.ts'
 
@@ -119,6 +121,15 @@ export function backupProblem(
 ): ClusterProblem | undefined {
   const { unit: about, job, lateAtMs = Infinity } = backup
   const restore = findFailedRestore(backup)
+  if (restore?.isSurvey) {
+    const { summary, next, startEmpty } = describeFailedSurvey(backup, restore)
+    const look = { text: 'see', command: `fleetctl data list ${shellQuoted(about)}` }
+    const text =
+      next.command === undefined
+        ? subjectText('restore', about, summary, { ...next, lastResort: startEmpty })
+        : subjectText('restore', about, summary, { ...look, lastResort: next }, describeRemedy(startEmpty))
+    return { code: 'restore-failed', about, failure: restore.failure, ...text }
+  }
   if (restore !== undefined) {
     const { failure } = restore
     const summary = `stays stopped, because its restore has failed: ${failure?.text}`

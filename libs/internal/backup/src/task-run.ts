@@ -8,6 +8,7 @@ import { checkRestore, installSnapshot, stageSnapshot } from './restore.ts'
 import { choosePlaces, listSnapshots, markChanged, savePartial, savePass, withoutRejected } from './save.ts'
 import { isComplete, parentFor, type StoredSnapshot } from './snapshots.ts'
 import { volumeStorageSchema } from './storage.ts'
+import { surveyRepository } from './survey.ts'
 import { checkNeeds, fingerprintPlaces } from './target.ts'
 import { verifySnapshot } from './verify.ts'
 
@@ -50,6 +51,9 @@ async function carryOut(
 ): Promise<DataTaskResult> {
   await checkNeeds(context, task.needs)
   switch (task.action) {
+    case 'survey':
+      await surveyRepository(context)
+      return {}
     case 'live': {
       const earlier = await listSnapshots(context)
       notes.previous = earlier.find(isComplete)?.id

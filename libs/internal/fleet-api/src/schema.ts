@@ -574,7 +574,7 @@ export const backup = wireObject({
     v.array(dataCopySchema),
   ),
   transfer: withOpenApiDescription(
-    'The latest move or restore. keepsStopped: the units have no usable data, and wait until a restore is done. homeAnswer: as for a step request. tiedApplications: others that must share the machine, and whose data is elsewhere',
+    'The latest move or restore. keepsStopped: the units have no usable data, and wait until a restore is done. isSurvey: they are new, and wait until the repository has proved to have no files of them. homeAnswer: as for a step request. tiedApplications: others that must share the machine, and whose data is elsewhere',
     v.optional(
       v.object({
         id: v.string(),
@@ -585,6 +585,7 @@ export const backup = wireObject({
         sinceMs: v.number(),
         snapshot: v.optional(snapshotSchema),
         keepsStopped: v.optional(v.literal(true)),
+        isSurvey: v.optional(v.literal(true)),
         homeAnswer: v.optional(homeAnswerSchema),
         tiedApplications: v.optional(stringArray),
         failure: v.optional(dataFailureSchema),

@@ -58,6 +58,7 @@ export type FakeBackups = {
 }
 
 const taskMs = 1000
+const surveyMs = 50
 
 const ownerOf = ({ application, instance = '' }: BackupSet): string => `${application}/${instance}`
 
@@ -120,6 +121,11 @@ export function createFakeBackups(
 
   function carryOut(task: DataTask): DataTaskResult {
     const { action, set } = task
+    if (task.action === 'survey') {
+      const newest = snapshotsOf(set).find(({ isComplete }) => isComplete)
+      const lacking = namesOf(set).find((name) => !disk.get(name) && newest?.places.get(name))
+      return lacking ? { failure: { kind: 'has-snapshots', text: `the repository has a backup of ${lacking}` } } : {}
+    }
     if (task.action === 'open') return open(task, task.snapshot)
     const fingerprint = (): string => JSON.stringify(namesOf(set).map((name) => disk.get(name)))
     if (task.action === 'compare')
@@ -205,7 +211,7 @@ export function createFakeBackups(
     async run(_job, task, signal) {
       if (task.action === 'install' && !installed.has(task.id)) setAside(task.set)
       tasks.add(task)
-      do await clock.sleep(taskMs, signal)
+      do await clock.sleep(task.action === 'survey' ? surveyMs : taskMs, signal)
       while (faults.get(task.action) === 'hang' && !signal.aborted)
       tasks.delete(task)
       signal.throwIfAborted()

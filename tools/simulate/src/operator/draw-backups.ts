@@ -93,6 +93,8 @@ export function drawBackupRound(words: Vocabulary, others: Others): readonly str
         maybe(0.5, `fleetctl destroy ${folder}`),
         `fleetctl destroy --have-backup-password ${folder}`,
         ...others.setSecrets,
+        // Without its data, a plain apply must wait for the restore.
+        ...(words.chance(0.4) ? [`fleetctl data remove --yes ${folder}`, `fleetctl apply --yes ${folder}`] : []),
         ...disturbed(recreate, 'stage', 'install'),
       ],
     ],

@@ -118,7 +118,7 @@ export async function checkTransfersEnd(observation: Observation, repairedMs: nu
         report('settling', 'transfer-stays', `the ${kind} of ${unit} stays in the phase ${phase}`)
       continue
     }
-    if (transfer.keepsStopped && restoresOf(observation, unit).length > 0) continue
+    if (transfer.keepsStopped && (transfer.isSurvey || restoresOf(observation, unit).length > 0)) continue
     const home = findMachine(observation, entry.machine)
     for (const name of entry.units) {
       const last = processes.findLast((each) => each.unit === name && each.machine === home?.name)

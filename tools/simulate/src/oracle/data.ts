@@ -59,7 +59,7 @@ export function createDataCheck() {
     }
     if (event !== 'start') return
     checkSingleWriter(observation, process)
-    if (writer === undefined) return
+    if (writer === undefined) return void checkFirstStart(observation, process)
     const restores = restoresOf(observation, unit)
     const isFormerHome = restores.length > 0 && writer.machine !== machine && found === data.written
     if (isFormerHome && (isAway(observation, machine) || isRestartOnReturn(observation, process)))
@@ -79,6 +79,22 @@ export function createDataCheck() {
     else checkConsent(observation, process, writer, homedMs.get(key) ?? 0)
   }
   return { onEvent, onRemoved }
+}
+
+/** Data whose last copy was deleted on request may still be in the repository. */
+function checkFirstStart(observation: Observation, process: Process): void {
+  const { unit, text, found, data } = process
+  const instance = /@(\w+)/.exec(unit)?.[1] ?? ''
+  const newest = observation.snapshots.findLast(
+    ({ owner, places, isComplete }) => isComplete && owner.endsWith(`/${instance}`) && places.has(data?.place ?? ''),
+  )
+  if (
+    found === '' &&
+    /^Backup=/m.test(text) &&
+    newest?.places.get(data?.place ?? '') &&
+    restoresOf(observation, unit).length === 0
+  )
+    checkEmptyStart(observation, process, newest.atMs)
 }
 
 /** A consent from before the loss of the files does not count. */

@@ -2,6 +2,7 @@
  * The agent's part in backups: it tells the service of each backup what to save, runs this machine's tasks of moves,
  * restores and verifications, and reports the results to the leader. See docs/decisions/043-backups.md.
  */
+
 import { isKvError } from '@cluster/kv'
 import { createTrigger, describeError, getOrCreate, messageOf } from '@cluster/prelude'
 import {
@@ -32,6 +33,7 @@ import * as v from 'valibot'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { agentTtlSecondsMax } from '../registry/keys.ts'
+import { withTimeLimit } from '../time-limit.ts'
 import type { AgentContext } from './context.ts'
 import type { ReadUnitHealth } from './health-monitor.ts'
 import { pausedUnitsOf } from './pauses.ts'
@@ -67,6 +69,13 @@ type SideAction =
 const reportAgainMs = 60_000
 /** Longer than `restic init` takes. */
 const creationTurnMs = 20_000
+/** New units stay stopped meanwhile, and an operator waits for them. */
+const surveyMsMax = 60_000
+const silentRepository: DataFailure = {
+  kind: 'unreachable',
+  text: `the repository has not answered within ${surveyMsMax / 1000} s`,
+  hint: 'check RESTIC_REPOSITORY, and that the machine reaches it',
+}
 const secretRetryMs = 1000
 /** A run tells of its pause through a file, which is read this often while the run may need a step. */
 const pausePollMs = 500
@@ -125,7 +134,9 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     try {
       if (dataJobs === undefined) return failed('this fleetd cannot run restic', 'run its units with systemd')
       if (task.action !== 'compare') await installSecret(sha256, signal)
-      const result = v.parse(taskResultSchema, await dataJobs.run(job, task, signal))
+      const run = (limit: AbortSignal) => dataJobs.run(job, task, AbortSignal.any([signal, limit]))
+      const answer = await (task.action === 'survey' ? withTimeLimit(clock, surveyMsMax, run) : run(signal))
+      const result = v.parse(taskResultSchema, answer ?? { failure: silentRepository })
       if (task.action === 'install' && result.snapshot !== undefined)
         await context.inventory.noteRestore(task.set, result.setAside ?? [], signal)
       return await masked(job, result.failure ? result : ((await pullImages(task, signal)) ?? result), sha256)
@@ -356,8 +367,9 @@ export function ordersOf(
 const environmentFileOf = ({ sha256 }: Transfer['secret']): string =>
   `${secretSetsDirectory}/${sha256}/${backupSecretName}`
 
-function taskOf({ set }: BackupRecord, { id, phase, snapshot, wanted, secret, needs }: Transfer): DataTask {
+function taskOf({ set }: BackupRecord, { id, phase, snapshot, wanted, secret, needs, isSurvey }: Transfer): DataTask {
   const common = { id, set, environmentFile: environmentFileOf(secret) }
+  if (isSurvey) return { ...common, action: 'survey' }
   if (phase === 'live') return { ...common, action: phase }
   if (phase === 'stage' || snapshot === undefined) return { ...common, action: 'stage', wanted, needs }
   if (phase === 'check') return { ...common, action: phase, snapshot, needs }

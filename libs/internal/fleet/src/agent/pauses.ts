@@ -23,6 +23,15 @@ export function transferPauseOf(view: ClusterView, unit: string, machine: string
   const { set, transfer } =
     [...view.records.backup.values()].find((record) => pausedUnitsOf(view, record, machine).includes(unit)) ?? {}
   if (set === undefined || transfer === undefined) return undefined
+  if (transfer.isSurvey) {
+    const { text = 'its repository is being searched for earlier backups' } = transfer.failure ?? {}
+    return {
+      kind: 'paused',
+      text: `waits, so that it does not start empty: ${text}`,
+      about: set.unit,
+      hint: 'see: fleetctl status',
+    }
+  }
   if (transfer.phase === 'failed') {
     const text = `waits for its data, because the restore has failed: ${transfer.failure?.text}`
     return { kind: 'paused', text, about: set.unit, hint: `try again: fleetctl data restore ${set.unit}` }

@@ -56,7 +56,7 @@ import { compareDigests, type PlannedImage, pinImages } from './image-plan.ts'
 import { keepLargeFiles, lostFileRefusals, planUploads } from './large-files.ts'
 import { toFleetRefusal } from './refusal-text.ts'
 import { type ErrorReply, errorReply, refusalReply } from './reply.ts'
-import { destroyRefusal, planInitialRestores, transferRefusals } from './transfers.ts'
+import { destroyRefusal, planInitialTransfers, transferRefusals } from './transfers.ts'
 
 /** Limit on attempts when the leader changes the application's state during a commit. */
 const attemptsMax = 10
@@ -313,7 +313,13 @@ async function planCommand(
   const missing = proposal.cause === undefined ? [] : missingSecretRefusals(name, proposal.revision)
   const maySubmit = (units: readonly string[]) => authorizeUnits(call, 'submit', view, units) === undefined
   const plan = await planInCluster(context, { stored, view, proposal }, { isForced, group, maySubmit, signal })
-  const restores = isRestore ? await planInitialRestores(context, name, proposal, view, signal) : []
+  const restores = await planInitialTransfers(
+    context,
+    { application: name, kind: isRestore ? 'restore' : 'survey' },
+    proposal,
+    view,
+    signal,
+  )
   // The same command again finds its own restores.
   const isRepeated =
     proposal.cause === undefined &&
@@ -406,7 +412,14 @@ async function writeProposal(
   const needsFiles = content !== undefined || proposal.cause?.kind === 'rollback'
   const lacking = needsFiles ? await keepLargeFiles(context, proposal.revision, signal) : []
   if (lacking.length > 0) return err(missingBlobsReply(lacking))
-  if (proposal.cause === undefined) return ok(await commitIfChanged(context, stored, next))
+  // These come before the revision, or a unit could start empty. The leader deletes a record whose units never come.
+  const holdUnits = async (): Promise<void> => {
+    for (const { job, record } of restores) await context.registry.api.keys.backup(job).put(record, { signal })
+  }
+  if (proposal.cause === undefined) {
+    await holdUnits()
+    return ok(await commitIfChanged(context, stored, next))
+  }
 
   const files = await checkRevisionFiles(blobs, proposal.revision, signal)
   if (files.kind === 'invalid') return err(refusalReply(files.refusal, { status: 400 }))
@@ -432,8 +445,7 @@ async function writeProposal(
     })
     if (collected.length > 0) return err(missingBlobsReply(collected))
     if (!(await blobs.write(sha256, bytes, 'revision', signal))) return err(blobQuotaReply('revision'))
-    // These come first, or a unit could start empty. The leader deletes a record whose units never come.
-    for (const { job, record } of restores) await context.registry.api.keys.backup(job).put(record, { signal })
+    await holdUnits()
     return ok(await applications.commit(stored, next))
   } finally {
     await release()

@@ -1,8 +1,10 @@
 /** The routes of moves with data, restores and verifications, an extension of fleet's API. They store a request; the leader does the rest. */
+
 import type { FleetBackup, RefusalFact, RouteInput, Routes } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
 import {
   type BackupRecord,
+  type BackupSet,
   hasWayBack,
   isTransferring,
   isUntouched,
@@ -18,7 +20,8 @@ import {
   withVerificationRequest,
 } from '@cluster/rollout'
 import type { Policy } from '@cluster/scheduler'
-import { dataName } from '@cluster/unit-file/internal'
+import { deriveConstraints } from '@cluster/scheduler/internal'
+import { dataKey, dataName, parseFleetName } from '@cluster/unit-file/internal'
 import { nextCalendarTime } from '@cluster/unit-manager'
 import {
   backupSetOf,
@@ -28,9 +31,10 @@ import {
   secretOf,
 } from '../leader/backups/backup-queries.ts'
 import { readMachineNeeds } from '../leader/backups/machine-needs.ts'
-import { backupRecordOf, isBackupJob, type NamedBackupRecord } from '../registry/backup-records.ts'
-import type { ClusterView } from '../registry/cluster-view.ts'
+import { backupRecordOf, findSharedPlace, isBackupJob, type NamedBackupRecord } from '../registry/backup-records.ts'
+import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import { splitCompanions } from '../registry/data-copies.ts'
+import { placementFactsOf } from '../registry/view-constraints.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { planMove } from './plan-move.ts'
 import { type ErrorReply, errorReply, refusalReply } from './reply.ts'
@@ -135,7 +139,13 @@ export function transferRefusals(application: string, { revision, scale }: Propo
     const { set, transfer } = record
     const isUnsafe = isTransferring(transfer) || keepsUnitsStopped(record)
     // The unit of a failed `apply --restore` has never had data.
-    if (set.application !== application || !isUnsafe || (transfer?.isInitial && transfer.phase === 'failed')) return []
+    if (
+      set.application !== application ||
+      !isUnsafe ||
+      transfer?.isSurvey ||
+      (transfer?.isInitial && transfer.phase === 'failed')
+    )
+      return []
     const writer = leavingWriter(view, record, revisionInstances(revision, scale))
     if (writer === undefined) return []
     return [{ kind: 'removes-unsafe-data', unit: set.unit, writer, transfer: activeKindOf(transfer) }]
@@ -213,27 +223,70 @@ function planTransfer(
 }
 
 /**
- * The records with which `apply --restore` keeps the new units of a revision stopped until their data is there. Store them
- * before the revision.
+ * The records that keep the new units of a revision stopped: with `apply --restore` until their data is there, and
+ * otherwise until the repository has proved to have none. Store them before the revision.
  */
-export async function planInitialRestores(
+export async function planInitialTransfers(
   { registry, nowMs }: ApiContext,
-  application: string,
+  { application, kind }: { readonly application: string; readonly kind: 'restore' | 'survey' },
   { revision, scale }: Proposal,
   view: ClusterView,
   signal: AbortSignal,
 ): Promise<readonly NamedBackupRecord[]> {
-  const instances = [...revisionInstances(revision, scale).values()]
-  const units = instances.map(({ name, text, group }) => ({ name, text, targetState: group.targetState }))
+  const instances = revisionInstances(revision, scale)
+  // Without `Backup=`, there is no repository to wait for.
+  const released = [...view.records.backup]
+    .filter(([job, { set, transfer }]) => set.application === application && transfer?.isSurvey && !instances.has(job))
+    .map(([job, record]) => ({ job, record: { ...record, transfer: undefined } }))
+  const jobs = [...instances.values()].filter(({ name }) => isBackupJob(name))
+  const isSettled = ({ name }: { readonly name: string }): boolean =>
+    view.units.has(name) && !view.records.backup.get(name)?.transfer?.isSurvey
+  if (kind === 'survey' && jobs.every(isSettled)) return released
+  const units = Array.from(instances.values(), ({ name, text, group }) => ({
+    name,
+    text,
+    targetState: group.targetState,
+  }))
   const after = await registry.readViewWith(units, signal)
   const sinceMs = Math.floor(nowMs())
-  return units.flatMap(({ name: job, text }) => {
-    const [set, secret] = isBackupJob(job) ? [backupSetOf(after, job, application), secretOf(text)] : []
-    if (set === undefined || secret === undefined || set.writers.some((unit) => view.units.has(unit))) return []
-    const target = { needs: readMachineNeeds(after, set), passedOver: [] }
-    const transfer = { id: String(sinceMs), kind: 'restore', phase: 'stage', sinceMs, secret, ...target } as const
-    return { job, record: { set, sinceMs, copies: [], transfer: { ...transfer, keepsStopped: true, isInitial: true } } }
+  const planned = jobs.flatMap(({ name: job, text }) => {
+    const [set, secret] = [backupSetOf(after, job, application), secretOf(text)]
+    const before = view.records.backup.get(job)?.transfer
+    if (set === undefined || secret === undefined) return []
+    if (!before?.isSurvey && set.writers.some((unit) => view.units.has(unit))) return []
+    const isKept = before?.isSurvey
+      ? isTransferring(before) && before.secret.sha256 === secret.sha256
+      : before?.keepsStopped || hasKnownData(view, after, set)
+    if (kind === 'survey' && isKept) return []
+    const id = String(Math.max(sinceMs, Number(before?.id ?? 0) + 1))
+    const flags = { keepsStopped: true, isInitial: true, isSurvey: kind === 'survey' || undefined } as const
+    const target = kind === 'survey' ? {} : { needs: readMachineNeeds(after, set), passedOver: [] }
+    return {
+      job,
+      record: {
+        set,
+        sinceMs,
+        copies: [],
+        transfer: { id, kind: 'restore', phase: 'stage', sinceMs, secret, ...target, ...flags } as const,
+      },
+    }
   })
+  return [...released, ...planned]
+}
+
+/** Whether a new set takes data over from a unit that it replaces, or goes to a home whose guard expects that data. */
+function hasKnownData(view: ClusterView, after: ClusterView, set: BackupSet): boolean {
+  const isPredecessor = (unit: RegistryUnit): boolean =>
+    view.records.owner.get(unit.name) === set.application &&
+    parseFleetName(unit.name)?.instance === parseFleetName(set.unit)?.instance &&
+    findSharedPlace(unit, set) !== undefined
+  const home = deriveConstraints(after.units, placementFactsOf(after)).get(set.unit)?.home?.machine
+  const keys = set.places.map(({ place }) => dataKey(place))
+  const { entries = [] } = view.records.dataInventory.get(home ?? '') ?? {}
+  return (
+    [...view.units.values()].some(isPredecessor) ||
+    entries.some(({ place, hadFiles }) => hadFiles && keys.includes(dataKey(place)))
+  )
 }
 
 /** The API form of a record. */

@@ -74,7 +74,8 @@ export function firstStartOf(view: DataCopiesView, name: string): 'pending' | 'f
   const group = withCompanions(view, name)
   if (group.some((unit) => records.home.has(unit) && storedOf(unit) === undefined)) return undefined
   // A restore puts data there before any program runs.
-  for (const { set, transfer } of records.backup.values()) if (transfer && group.includes(set.unit)) return undefined
+  for (const { set, transfer } of records.backup.values())
+    if (transfer && !transfer.isSurvey && group.includes(set.unit)) return undefined
   if (units.get(name)?.machine !== home) return stored
   const reported = group.flatMap((each) => {
     const [unit, state] = [units.get(each), states.get(each)?.get(home)]

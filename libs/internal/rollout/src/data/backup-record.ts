@@ -102,6 +102,8 @@ const transferSchema = v.object({
   keepsStopped: flag,
   /** `apply --restore` has asked for it, so the units may not exist yet. It is dropped after a failed `install`. */
   isInitial: flag,
+  /** With `isInitial`, after a plain `apply`: `stage` only looks for snapshots. Without any, the transfer is dropped. */
+  isSurvey: flag,
   failure: v.optional(dataFailureSchema),
   /** The names of the places that the snapshot lacks. */
   skipped: v.optional(names),

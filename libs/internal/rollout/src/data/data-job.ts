@@ -46,6 +46,8 @@ const failureKinds = [
   'repository-full',
   'locked',
   'no-snapshot',
+  /** A new unit would start without the files that the newest snapshot has. */
+  'has-snapshots',
   'place-missing',
   /** A place had files at the last backup, and has none now. */
   'place-empty',
@@ -145,6 +147,8 @@ export type DataTask = {
   { readonly action: 'live' }
   /** Opens the repository, and fails with `no-snapshot` if it lacks `snapshot`. It changes nothing, and belongs to no transfer. */
   | { readonly action: 'open'; readonly snapshot?: Snapshot | undefined }
+  /** Fails with `has-snapshots` if a place is empty here, and is not in the newest snapshot. It changes nothing. */
+  | { readonly action: 'survey' }
   /** Finds out whether this machine could restore the snapshot. It changes no data. */
   | { readonly action: 'check'; readonly snapshot: Snapshot }
   /** Takes a complete snapshot while the units are stopped. `snapshot` is that of the live pass. */

@@ -91,6 +91,11 @@ export function planBackupRecord(record: BackupRecord | undefined, seen: BackupO
   if (!hasUnits && !outlivesUnits(transfer, seen)) return undefined
   const reported = withLastRun(withPause(withFormerHomes(record, seen), seen), seen)
   const next = withRepository(withoutOldCheck(reported, seen), seen)
+  const isBack = seen.machine !== undefined && !seen.isLost(seen.machine)
+  if (transfer?.isSurvey && transfer.failure?.kind === 'machine-lost' && isBack) {
+    const again = { phase: 'stage', from: undefined, to: undefined, failure: undefined, sinceMs: nowMs } as const
+    return { ...next, transfer: { ...transfer, ...again } }
+  }
   if (isTransferring(transfer)) return advance(next, transfer, seen)
   if (set === undefined) return record.transfer?.keepsStopped ? next : undefined
   return factKey(set) === factKey(record.set) ? next : { ...next, set }
@@ -217,6 +222,7 @@ function advance(record: BackupRecord, transfer: Transfer, seen: BackupObservati
       ? withFailedTransfer(record, transfer, failure, nowMs)
       : enter(phase, { to: other, passedOver })
   }
+  if (transfer.isSurvey) return result === undefined ? record : { ...record, transfer: undefined }
   if (phase === 'admission') {
     if (seen.isAdmitted(transfer))
       return enter(kind === 'move' ? 'final' : 'install', { trialUnits: trialUnitsOf(transfer, seen) })

@@ -114,7 +114,9 @@ function observeBackup(
   const set = application === undefined ? undefined : backupSetOf(view, job, application)
   const stored = record?.set
   const { unit = '', units: names = [] } = stored ?? {}
-  const machine = units.get(unit)?.machine
+  // An update may create the unit only after a companion has started, and that waits for the first transfer.
+  const placed = record?.transfer?.isInitial && !units.has(unit) ? names : [unit]
+  const machine = placed.map((name) => units.get(name)?.machine).find((id) => id !== undefined)
   const isServing = (name: string): boolean =>
     units.get(name)?.targetState === 'launched' && unitStatesOnLiveMachines(view, name).some(isUnitReady)
   /** A oneshot that has finished counts as ready, but a transfer does not interrupt it. */

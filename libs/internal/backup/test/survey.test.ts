@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest'
+import { createWorld } from './world.ts'
+
+it('a survey fails only where a place is empty and the newest snapshot has files in it', async () => {
+  const world = createWorld()
+  const [filled, empty] = [
+    world.machine('m1', { '/var/lib/db/rows': '1' }),
+    world.machine('m2', { '/var/lib/db/base/': '' }),
+  ]
+  expect(await empty.task({ action: 'survey' })).toEqual({})
+  await filled.backup()
+  expect(await empty.task({ action: 'survey' })).toMatchObject({ failure: { kind: 'has-snapshots' } })
+  expect(await filled.task({ action: 'survey' })).toEqual({})
+})
