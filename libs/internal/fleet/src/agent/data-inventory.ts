@@ -10,6 +10,7 @@ import {
   type CopyTask,
   copyResultSchema,
   type DataInventory,
+  dataInventorySchema,
   type InventoryEntry,
   isTransferring,
 } from '@cluster/rollout'
@@ -52,7 +53,9 @@ function usesOf(name: string, text: string): readonly Use[] {
   const options = readOptionsOrEmpty(text)
   const [data, guarded] = [describeUnit({ name, options }).data.places, findGuardedPlaces(name, options)]
   const isAmong = (places: readonly DataPlace[], key: string) => places.some((each) => dataKey(each) === key)
-  const places = new Map([...guarded, ...data].map((place) => [dataKey(place), place]))
+  // One name that the inventory's schema refuses must not keep the places of other units out of the store.
+  const storable = [...guarded, ...data].filter((place) => v.is(dataInventorySchema, { entries: [{ place }] }))
+  const places = new Map(storable.map((place) => [dataKey(place), place]))
   return Array.from(places, ([key, place]) => ({ place, isData: isAmong(data, key), isGuarded: isAmong(guarded, key) }))
 }
 

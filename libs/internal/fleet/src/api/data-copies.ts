@@ -48,6 +48,8 @@ export const listDataCopies: RouteHandler<'listDataCopies'> = async (context, { 
   const inUseOn = await findPlacesInUse(context, view, signal)
   const isAsked = input.of === undefined ? () => true : createNameFilter(view, input.of)
   const questions = [...view.records.dataInventory].flatMap(([machine, inventory]) => {
+    // The inventory of a machine that was revoked or forgotten only guards its return.
+    if (!view.machines.has(machine) && !view.records.machineRecord.has(machine)) return []
     const inUse = inUseOn(machine)
     const used = new Set(inUse.map(({ place }) => dataKey(place)))
     const mayHaveCopy = ({ place, hadFiles, hasSetAside }: InventoryEntry) =>
