@@ -9,13 +9,13 @@ const sh = (script: string, machine = 'm1'): Promise<string> => cluster.sh(machi
 /** Only /home and /var/lib/fleet outlive a power cut of these machines. */
 const files = {
   'store/start': `bin=/usr/lib/postgresql/15/bin
-[ -e /home/pg/data/PG_VERSION ] || $bin/initdb --no-sync -D /home/pg/data -A trust
-exec $bin/postgres -D /home/pg/data -h 127.0.0.1 -k ''`,
+[ -e /home/data/pg/data/PG_VERSION ] || $bin/initdb --no-sync -D /home/data/pg/data -A trust
+exec $bin/postgres -D /home/data/pg/data -h 127.0.0.1 -k ''`,
   'store/db.service': `[Service]
 User=postgres
-ExecStartPre=+/usr/bin/install -d -o postgres /home/pg
+ExecStartPre=+/usr/bin/install -d -o postgres /home/data/pg
 ExecStart=/bin/sh -e \${FLEET_FILES}/start
-ReadWritePaths=-/home/pg
+ReadWritePaths=-/home/data/pg
 KillSignal=SIGINT
 Restart=always
 [X-Fleet]
@@ -77,30 +77,30 @@ beforeEach(({ onTestFailed }) =>
 
 it('a database whose disk is empty after a power cut does not start, and the restore that status offers brings it back', async () => {
   // The directory goes while nothing runs, and before fleetd can see it go.
-  await sh('systemctl stop fleetd.socket fleetd db; rm -r /home/pg; sync', 'm2')
+  await sh('systemctl stop fleetd.socket fleetd db; rm -r /home/data/pg; sync', 'm2')
   await cluster.lab.kill('m2')
   await cluster.lab.boot('m2')
   await untilSucceeds(
     cluster,
     'm2',
-    'test -e /home/pg/data/PG_VERSION || journalctl -b -t fleet-guard | grep "has had files"',
+    'test -e /home/data/pg/data/PG_VERSION || journalctl -b -t fleet-guard | grep "has had files"',
   )
-  expect(await sh('ls /home/pg 2>&1 || true', 'm2')).toContain('No such file')
+  expect(await sh('ls /home/data/pg 2>&1 || true', 'm2')).toContain('No such file')
   await sh(`${commandIn(await untilRefused('db.service'), 'data restore')} --yes`)
   expect(await ask('select count(*) from rows')).toBe('4702\n')
 })
 
 it('a database whose files are deleted does not restart, until the command that status offers starts it empty', async () => {
-  await sh('find /home/pg -type f -delete', 'm2')
+  await sh('find /home/data/pg -type f -delete', 'm2')
   expect(await attempt(cluster, 'fleetctl restart db')).toEqual({
     code: 1,
     output: expect.stringContaining('has had files'),
   })
   await sh(`${commandIn(await untilRefused('db.service'), 'move')} --dry-run`)
-  await sh('rm -r /home/pg/data', 'm2')
+  await sh('rm -r /home/data/pg/data', 'm2')
   await sh(`${commandIn(await untilRefused('db.service'), 'move')} --yes`)
   expect(await ask('select count(*) from rows')).toContain('does not exist')
-  await sh('fleetctl data restore --yes db; fleetctl status')
+  await sh('fleetctl data restore --yes db')
 })
 
 it('neither Restart= without fleetd, a timer, nor a volume that podman would create again starts empty', async () => {
@@ -126,13 +126,13 @@ it('neither Restart= without fleetd, a timer, nor a volume that podman would cre
 
 it('data remove and destroy --data delete copies, and nothing that is in use or behind a link', async () => {
   await sh('fleetctl uncordon node3; fleetctl move --yes --with-data db node3')
-  await sh('mkdir -p /home/other; echo kept > /home/other/file; ln -s /home/other /home/pg/link', 'm2')
+  await sh('mkdir -p /home/other; echo kept > /home/other/file; ln -s /home/other /home/data/pg/link', 'm2')
   expect(await sh('fleetctl data remove --dry-run db')).toMatch(
-    /Deletes \/home\/pg on node2 \([\d.]+M, path:\/home\/pg/,
+    /Deletes \/home\/data\/pg on node2 \([\d.]+M, path:\/home\/data\/pg/,
   )
   await sh('fleetctl data remove --yes store/; fleetctl destroy --yes --data notes/')
   const left =
-    "podman volume ls -q; find /home /var/lib -maxdepth 2 -name 'pg*' -o -name count -o -name tally; cat other/file"
+    "podman volume ls -q; find /home/data /var/lib -maxdepth 2 -path '/home/data/*' -o -name count -o -name tally; cat other/file"
   expect(await sh(left, 'm2')).toBe('kept\n')
   expect(await ask('select count(*) from rows', 'm3')).toBe('4702\n')
 })
@@ -146,7 +146,7 @@ it('a new application does not start empty beside its snapshots, nor while its r
   })
   const { code, output } = await setSecret()
   expect([code, output]).toEqual([1, expect.stringContaining('--restore')])
-  expect(await sh('ls /home/pg 2>&1 || true', 'm3')).toContain('No such file')
+  expect(await sh('ls /home/data/pg 2>&1 || true', 'm3')).toContain('No such file')
   await sh('fleetctl apply --yes --restore store/')
   expect(await ask('select count(*) from rows', 'm3')).toBe('4702\n')
 })
