@@ -298,7 +298,8 @@ export function drawEdit(draw: Draw, folder: Folder, all: readonly Folder[], ver
   // A Compose service is a job only while another waits for it. Without that, its end is a failure.
   const awaitsJob = target.settings.includes('WaitsFor=')
   const mayLeave = !isReferenced && !awaitsJob && others.some((each) => each.kind !== 'other')
-  const neighbour = all.find((each) => each !== folder && each.deployment === 'apply')
+  // A service of Compose would get another name in another project.
+  const neighbour = all.find((each) => each !== folder && each.deployment === 'apply' && !path.endsWith('.compose'))
   return weighted([
     [8, edit(`version=${version} ${cleared}`)],
     [kind === 'server' ? 8 : 2, edit(`version=${version} ${pick(...defects[kind])}`)],

@@ -34,7 +34,7 @@ export async function watchOtherApplications(observation: Observation, argv: rea
   const read = async () => {
     const [applications = [], data] = await Promise.all([queryJson(observation, 'list-apps'), queryData(observation)])
     const others = applications.filter(({ name }) => areApart(named, [`${name}/`]))
-    const entries = data.filter(({ units }) => units.every(isOther))
+    const entries = data.filter(({ units }) => units.length > 0 && units.every(isOther))
     const isBusy = others.some((each) => isUpdating(each) || each.groups.some(({ steps }) => steps > 0))
     const facts = [
       ...others.map(({ name, wanted }) => `${name} ${wanted}`),

@@ -143,7 +143,10 @@ export function describeRefusal(refusal: Refusal): RefusalText {
       const { unit, user, owner } = refusal
       return {
         text: `${unit} cannot be removed: ${user} uses it`,
-        hint: `remove it from the file of ${user} first, or: fleetctl destroy ${owner === undefined ? user : `${owner}/`}`,
+        hint:
+          owner === undefined
+            ? `remove it from the file of ${user} first, or: fleetctl destroy ${user}`
+            : `it can be removed when the application ${owner} no longer uses it`,
       }
     }
   }
