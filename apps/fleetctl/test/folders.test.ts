@@ -211,7 +211,8 @@ describe('shared networks', () => {
     const destroyed = await fleetctlIn(world, ['destroy', '--yes', 'proxy/'])
     const refusal = { exit: 1, stderr: expect.stringContaining('front-network.service cannot be removed: app.service') }
     expect([pruned, destroyed]).toMatchObject([refusal, refusal])
-    await done(world, /or: fleetctl (.*)/.exec(destroyed.stderr)?.[1] ?? '')
+    expect(destroyed.stderr).not.toContain('fleetctl destroy')
+    await done(world, 'destroy --yes app/')
     await done(world, 'destroy --yes proxy/')
     expect(await unitsIn(world)).toEqual([])
   })

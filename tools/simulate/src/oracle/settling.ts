@@ -172,11 +172,13 @@ export async function typeRemedies(operator: Operator): Promise<readonly Cluster
       if (!explaining.test(line) && !(await isRightlyRefused(operator, line))) treated.push(trouble)
       if (typed.has(line)) continue
       typed.add(line)
-      const { exit } = await operator.type(
+      const { exit, output } = await operator.type(
         splitWords(line.replace(' < FILE', '').replaceAll('=FILE', '=values/correct')),
         'remedy',
         'correct',
       )
+      // On an external store, machines have no links, and the operator cannot type on another machine.
+      if (output?.includes('run the command there') && treated.at(-1) === trouble) treated.pop()
       if (exit === 2) operator.report('settling', 'remedy-is-no-command', trouble.next)
     }
   }
