@@ -97,7 +97,7 @@ it('the database goes back if its script finds no server on the new machine, and
     failure(/db.service does not run on the new machine.*its home is still node2/s),
   )
   await expectEveryRowOn('m2')
-  expect(await sh('fleetctl data list')).toMatch(/left behind on node3/)
+  expect(await sh('fleetctl data list 2>&1')).toContain('no unit uses /var/lib/store on node3')
   await untilSucceeds(cluster, 'm1', 'fleetctl status')
 })
 
@@ -106,7 +106,7 @@ it('it goes back to a drained machine, after Ctrl-C and under a new leader', asy
   await sh('fleetctl cordon node1; timeout -s INT 5 fleetctl drain --yes --with-data node2 || true')
   await untilSucceeds(cluster, 'm3', 'systemctl cat db')
   await sh('systemctl restart fleetd')
-  await untilSucceeds(cluster, 'm1', 'fleetctl data list | grep "does not run on the new machine"')
+  await untilSucceeds(cluster, 'm1', 'fleetctl data list 2>&1 | grep "does not run on the new machine"')
   await expectEveryRowOn('m2')
 })
 
