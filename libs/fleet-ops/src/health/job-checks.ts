@@ -59,12 +59,20 @@ export function withoutJobOutages({ units }: ClusterFacts, healths: readonly Uni
 }
 
 /** One line for each job that a step or an update waits for. */
-export function jobNotes({ steps }: ClusterFacts): readonly string[] {
+export function jobNotes({ steps, states }: ClusterFacts): readonly string[] {
   const awaited = (steps?.groups ?? []).flatMap(({ waitsFor }) => {
     if (waitsFor?.kind === 'job') return waitsFor
     return waitsFor?.kind === 'instance' && waitsFor.blocker.state === 'running' ? waitsFor.blocker : []
   })
+  // The agent postpones the change of a unit that is up. The other holds for a job concern triggers, and units that are down.
+  const postponed = states.flatMap(({ name, machineId, activeState, report: { reason } = {} }) => {
+    const isUp = activeState === 'active' || activeState === 'activating'
+    return isUp && reason?.kind === 'job-runs' && reason.about === undefined
+      ? `${name} on ${machineId} ${reason.text}`
+      : []
+  })
   return [
+    ...postponed,
     ...new Set(
       awaited.map(({ unit, machine }) => `the job ${unit} is running on ${machine}; a change waits for its end`),
     ),

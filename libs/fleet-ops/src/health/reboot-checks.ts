@@ -33,9 +33,13 @@ export function explainByReboots({ knownMachines, store, engine }: ClusterFacts)
   const waiting = knownMachines.flatMap(({ id, reboot }) => (reboot?.state === 'wanted' ? { id, ...reboot } : []))
   const [next] = waiting.toSorted((one, other) => one.requestedAtMs - other.requestedAtMs)
   const wait = next?.waitsFor?.message ?? 'for the leader'
-  const toWork = ({ id, state }: (typeof holders)[number]): WorkInProgress => ({
+  const toWork = ({ id, state, waitsFor }: (typeof holders)[number]): WorkInProgress => ({
     about: id,
-    cause: { kind: 'reboot', machine: id, message: `reboot (${state})` },
+    cause: {
+      kind: 'reboot',
+      machine: id,
+      message: `reboot (${waitsFor?.kind === 'job' ? `${state}; ${waitsFor.message}` : state})`,
+    },
   })
   return {
     inProgress: holders.map(toWork),

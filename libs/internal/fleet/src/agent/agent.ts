@@ -34,6 +34,7 @@ import { markFencedUnits, markUnitsAwaitingData, observeUnits, pendingUnitComman
 import { type Acknowledgements, acknowledge } from './quiesce.ts'
 import type { RegistrationStatus } from './registration.ts'
 import { type AgentRoundPlan, machineOfWaitReasonKind, planAgentRound } from './round-plan.ts'
+import { createRunGuards } from './run-guards.ts'
 import type { SecretSets } from './secret-sets.ts'
 import { createStepRunner, type StepRunnerOptions } from './step-runner.ts'
 import { requirementPollMs, resumeStoppedUnits } from './stopped-requirements.ts'
@@ -84,6 +85,7 @@ export function createAgent(options: AgentOptions) {
   })
   const dataLossGuard = createDataLossGuard(checkpointer, events, options.storeIdentity)
   const trackDataWriters = createDataWriterTracker()
+  const runGuards = createRunGuards(checkpointer, options.units)
   let refusedBefore: ReadonlySet<string> = new Set()
   let acknowledgements: Acknowledgements = new Map()
 
@@ -166,7 +168,7 @@ export function createAgent(options: AgentOptions) {
     // A unit that is back before its unload has ended gets no step, but the start of another unit may pull it in.
     const returned = target.units.filter(({ name }) => isUnloading(name))
     const local = { view, ownId, runtimes, wanted: new Set([...wanted, ...returned].map(({ name }) => name)) }
-    const plan = planAgentRound({
+    const planned = planAgentRound({
       ...local,
       tasks: planUpdateSteps({
         tasks: tasks.filter((task) => task.kind !== 'reload'),
@@ -184,6 +186,7 @@ export function createAgent(options: AgentOptions) {
       claimOf: claims.of,
       mayWait: mayAwaitFollower,
     })
+    const plan = await runGuards.postpone(planned, local)
     if (updateHolds(plan)) onActed()
     if (signal.aborted) return Number.POSITIVE_INFINITY
     const loads = plan.steps.flatMap(({ kind, unit }) => (kind === 'load' ? [unit] : []))
@@ -194,8 +197,10 @@ export function createAgent(options: AgentOptions) {
     const steps = plan.steps.map((step) =>
       step.kind === 'unload' ? { ...step, drainMs: updates.drainMsOf(step.unit, runtimes) } : step,
     )
-    const retryInMs = await runSteps(steps, view, new Map(wanted.map((unit) => [unit.name, withLoadedText(unit)])))
+    const targets = new Map(wanted.map((unit) => [unit.name, withLoadedText(unit)]))
+    const retryInMs = await runSteps(steps, view, targets, (step) => runGuards.mustWait(step, local))
     const acknowledged = await acknowledge(local, options.units)
+    runGuards.renew(local, acknowledged, new Set([...fetching, ...plan.held.keys()]))
     const hasChanged = JSON.stringify([...acknowledged]) !== JSON.stringify([...acknowledgements])
     acknowledgements = acknowledged
     if (hasChanged) onActed()
@@ -203,7 +208,7 @@ export function createAgent(options: AgentOptions) {
     return Math.min(
       retryInMs,
       isAwaitingFollower ? unitBatchArrivalWindowMs / 2 : Number.POSITIVE_INFINITY,
-      isAwaitingRequirement ? requirementPollMs : Number.POSITIVE_INFINITY,
+      isAwaitingRequirement || runGuards.isWaiting() ? requirementPollMs : Number.POSITIVE_INFINITY,
     )
   }
   const round = async (signal: AbortSignal): Promise<number> => Math.min(intervalMs, await reconcile(signal))

@@ -47,6 +47,21 @@ const checkpointSchema = v.object({
   starting: v.array(v.string()),
   /** For each unit, the ID of the last start, stop or restart command taken, so that none is carried out twice. */
   orders: byUnit,
+  /** The acknowledged jobs whose change is still to be made: see `run-guards.ts`. */
+  runGuards: v.optional(
+    v.record(
+      v.string(),
+      v.object({
+        /** The units that a run of the job needs. */
+        units: v.array(v.string()),
+        /** The ID of the job's last stop or restart command before the acknowledgement. */
+        order: v.string(),
+        /** The units whose steps wait for a run, each with the change that the registry asked for. */
+        postponed: v.record(v.string(), v.object({ goal: v.string(), order: v.string() })),
+      }),
+    ),
+    {},
+  ),
   /** Units kept running after the store lost its data: `unknown` until they are submitted again, then `known`. */
   kept: byUnit,
   /** The result of each unit's health check, and the invocation that it is about. */
@@ -103,6 +118,7 @@ export async function openCheckpointer(store: CheckpointStorage, here: MachineAn
     stops: {},
     starting: [],
     orders: {},
+    runGuards: {},
     kept: {},
     health: {},
   }

@@ -20,6 +20,8 @@ export type RunUnitStepsOptions = {
   readonly content: (unit: string) => LoadableUnit | undefined
   /** Whether the registry has moved, stopped, paused or removed the unit since the round was planned. */
   readonly isWithdrawn: (unit: string) => boolean
+  /** Whether the step would cut off a run that has begun since the round was planned. A later round repeats it. */
+  readonly mustWait: (step: AgentStep) => Promise<boolean>
   readonly onDone: (step: AgentStep | ReloadTask) => void
   readonly onFailed: (step: AgentStep | ReloadTask, error: unknown) => void
   /** Called when an unload outlasts its timeout. It continues in the background until the promise resolves. */
@@ -62,8 +64,19 @@ export async function runUnitSteps(
   const each = (some: readonly AgentStep[], work: (step: AgentStep) => Promise<void>): Promise<void> =>
     forEachLimited(some, callsAtOnce, (step) => attempt(step, () => work(step)))
 
+  /** The steps that may be taken now. Call it right before them. */
+  const withoutWaiting = async (some: readonly AgentStep[]): Promise<readonly AgentStep[]> => {
+    const waiting = new Set<AgentStep>()
+    await forEachLimited(some, callsAtOnce, async (step) => {
+      // Without an answer, a run may be under way.
+      if (await options.mustWait(step).catch(() => true)) waiting.add(step)
+    })
+    for (const { unit } of waiting) skipped.add(unit)
+    return some.filter((step) => !waiting.has(step))
+  }
+
   await Promise.all(
-    of('unload').map(async (step) => {
+    (await withoutWaiting(of('unload'))).map(async (step) => {
       const ended = attempt(step, () => units.unload(step.unit))
       const mayEndInTime = (step.drainMs ?? 0) < unloadTimeoutMs
       if (mayEndInTime && (await withTimeLimit(clock, unloadTimeoutMs, () => ended.then(() => true)))) return
@@ -92,13 +105,13 @@ export async function runUnitSteps(
       onFailed(reload, error)
     }
   }
-  await each(of('stop'), ({ unit }) => units.stop(unit))
+  await each(await withoutWaiting(of('stop')), ({ unit }) => units.stop(unit))
   // A reload can take seconds. The unit's next machine has seen no state of it here, and so does not wait for its stop.
   for (const { unit } of starts) if (isWithdrawn(unit)) skipped.add(unit)
   const start = ({ kind, unit }: AgentStep): Promise<void> =>
     kind === 'restart' ? units.restart(unit) : units.start(unit)
   // systemd refuses to start a socket whose service is running, so sockets, timers and paths start first.
-  for (const some of triggersThenOthers(starts)) await each(some, start)
+  for (const some of triggersThenOthers(starts)) await each(await withoutWaiting(some), start)
   for (const step of of('reload-unit')) if (!skipped.has(step.unit)) beginUnitReload(step)
   return { isReloadPending: isPending }
 }

@@ -2,7 +2,7 @@
  * The agent's side of the handshake before a stop. While the leader requests it, the agent keeps the triggers of a job
  * stopped and does not start the job. It acknowledges the request when no run is under way, and none can begin.
  */
-import { isJobRunning, type UnitFailureReason } from '@cluster/fleet-api'
+import { isExecuting, isJobRunning, type UnitFailureReason } from '@cluster/fleet-api'
 import { appliesTo, type QuiesceRequest } from '@cluster/rollout'
 import { triggeredUnitName } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
@@ -19,7 +19,11 @@ export type QuiesceInput = {
   readonly runtimes: Runtimes
 }
 
-const requestsFor = ({ view, ownId }: QuiesceInput, job: string): readonly QuiesceRequest[] =>
+/** The facts that need no plan. */
+type Observed = Omit<QuiesceInput, 'wanted'>
+
+/** The requests for a job that are addressed to this machine. */
+export const requestsFor = ({ view, ownId }: Observed, job: string): readonly QuiesceRequest[] =>
   view.records.jobRuns.get(job)?.requests.filter((request) => appliesTo(request, ownId)) ?? []
 
 const triggersOf = ({ view, wanted }: QuiesceInput, job: string): readonly string[] =>
@@ -31,19 +35,43 @@ const triggersOf = ({ view, wanted }: QuiesceInput, job: string): readonly strin
 const isDown = (runtime: UnitRuntimeState | undefined): boolean => hasEnded(runtime?.activeState ?? 'inactive')
 
 /** Whether a unit is a job that is in a run on this machine. Only the published state knows of a restart loop. */
-export function isRunningHere({ view, ownId, runtimes }: Omit<QuiesceInput, 'wanted'>, job: string): boolean {
+export function isRunningHere({ view, ownId, runtimes }: Observed, job: string): boolean {
   const [runtime, report] = [runtimes.get(job), view.states.get(job)?.get(ownId)?.report]
   return runtime !== undefined && isJobRunning(view.units.get(job), { ...runtime, report })
+}
+
+/** Whether a job is in a run, or its start is queued. The states may be older than a start, so the unit manager is asked. */
+export async function isRunUnderWay(
+  { view, ownId, runtimes }: Observed,
+  job: string,
+  units: Pick<UnitManager, 'hasQueuedJob'>,
+): Promise<boolean> {
+  const [runtime, report] = [runtimes.get(job), view.states.get(job)?.get(ownId)?.report]
+  if (runtime === undefined) return false
+  return runtime.activeState === 'activating' ? isExecuting({ ...runtime, report }) : await units.hasQueuedJob(job)
 }
 
 /**
  * Whether stopping the trigger now could end the job: systemd stops a job with a trigger that it requires, and a socket
  * cannot start again while its service is up. Such a trigger is stopped after the run.
  */
-const mustOutlastRun = ({ view, runtimes }: QuiesceInput, trigger: string, job: string): boolean =>
-  !isDown(runtimes.get(job)) &&
-  !isDown(runtimes.get(trigger)) &&
-  (trigger.endsWith('.socket') || requiredUnits(job, view.units.get(job)?.options ?? []).includes(trigger))
+const mustOutlastRun = (input: QuiesceInput, trigger: string, job: string): boolean =>
+  !isDown(input.runtimes.get(job)) &&
+  !isDown(input.runtimes.get(trigger)) &&
+  (trigger.endsWith('.socket') || requires(input, job, trigger))
+
+const requires = ({ view }: QuiesceInput, job: string, unit: string): boolean =>
+  requiredUnits(job, view.units.get(job)?.options ?? []).includes(unit)
+
+/** The jobs for whose handshake this trigger is suspended, and that systemd would stop with it. */
+export const jobsRequiringTrigger = (input: QuiesceInput, trigger: string): readonly string[] =>
+  [...input.view.records.jobRuns.keys()].filter(
+    (job) =>
+      input.runtimes.has(job) &&
+      requestsFor(input, job).length > 0 &&
+      requires(input, job, trigger) &&
+      triggersOf(input, job).includes(trigger),
+  )
 
 /** The triggers that must be stopped, and stay so, each with the reason. */
 export function* suspendedTriggers(input: QuiesceInput): Iterable<readonly [string, UnitFailureReason]> {

@@ -8,6 +8,7 @@ import { currentOrNextWindow, isSlotOf } from '@cluster/rollout'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { rebootSlotOf } from '../registry/cluster-view.ts'
 import type { AgentContext } from './context.ts'
+import { isRunUnderWay, requestsFor } from './quiesce.ts'
 
 const idleMs = 3_600_000
 /** How often `/run/reboot-required` is looked for. */
@@ -46,6 +47,15 @@ export function runRebootAgent(context: AgentContext, signal: AbortSignal): Prom
   /** The request that this process has marked as begun, and when it may call the rebooter for it again. */
   let attempt: { readonly requestedAtMs: number; readonly retryAtMs: number } | undefined
 
+  /** Whether a job has been started here since the agent has acknowledged the requests of the reboot. */
+  async function waitsForJob({ isForced }: RebootRequest): Promise<boolean> {
+    const view = observed.view()
+    if (isForced || view === undefined) return false
+    const input = { view, ownId: machine, runtimes: await context.runtimeCache.list() }
+    const jobs = [...input.runtimes.keys()].filter((job) => requestsFor(input, job).length > 0)
+    return (await Promise.all(jobs.map((job) => isRunUnderWay(input, job, context.units)))).includes(true)
+  }
+
   async function reboot(cleared: RebootRequest): Promise<void> {
     const isOwnAttempt = attempt?.requestedAtMs === cleared.atMs
     if (isOwnAttempt && clock.monotonicMs() < (attempt?.retryAtMs ?? 0)) return
@@ -57,9 +67,12 @@ export function runRebootAgent(context: AgentContext, signal: AbortSignal): Prom
     await clock.sleep(announceMs, signal)
     const { request, slot } = await reboots.read(machine, signal)
     if (request?.atMs !== cleared.atMs || slot?.state !== 'cleared' || slot.bootId !== bootId) return
+    if (await waitsForJob(request)) return
     attempt = { requestedAtMs: request.atMs, retryAtMs: 0 }
     const begun = { ...request, hasBegun: true } as const
     if (!request.hasBegun && (await requestKey.swap(request, begun, signal)) === undefined) return
+    // The write has taken a moment.
+    if (await waitsForJob(request)) return
     attempt = { ...attempt, retryAtMs: Number.POSITIVE_INFINITY }
     try {
       if (!('reboot' in rebooter)) throw new Error(rebooter.refusal)

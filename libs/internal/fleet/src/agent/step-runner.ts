@@ -10,7 +10,7 @@ import type { LocalMachineIdentity } from '../controller.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { type BackOff, backOffAfterFailure, backOffRemainingMs, retryDelaysByUnit } from './back-off.ts'
 import type { AgentContext } from './context.ts'
-import { runUnitSteps } from './execute.ts'
+import { type RunUnitStepsOptions, runUnitSteps } from './execute.ts'
 import type { ManagedUnits } from './managed-units.ts'
 import { unitHashAndTarget } from './observe.ts'
 import { transferPauseOf } from './pauses.ts'
@@ -97,7 +97,12 @@ export function createStepRunner(options: StepRunnerOptions) {
 
   const targetStateIn = (view: ClusterView, unit: string) => targetStateOnMachine(view, unit, options.machine())
 
-  const run = async (steps: readonly AgentStep[], view: ClusterView, targets: ReadonlyMap<string, TargetUnit>) => {
+  const run = async (
+    steps: readonly AgentStep[],
+    view: ClusterView,
+    targets: ReadonlyMap<string, TargetUnit>,
+    mustWait: RunUnitStepsOptions['mustWait'] = async () => false,
+  ) => {
     const nowMs = clock.monotonicMs()
     const delays = retryDelaysByUnit(steps, {
       remainingMs: (step) =>
@@ -135,6 +140,7 @@ export function createStepRunner(options: StepRunnerOptions) {
         const isPaused = transferPauseOf(now, unit, options.machine().id) !== undefined
         return isPaused || targetStateIn(now, unit) !== targetStateIn(view, unit)
       },
+      mustWait,
       onDone(step) {
         if (step.kind === 'reload') reloadBackOff = undefined
         else if (step.kind !== 'reload-unit')

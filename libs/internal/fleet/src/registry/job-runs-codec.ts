@@ -16,6 +16,10 @@ export type ActiveRun = {
   readonly order?: string | undefined
   /** In milliseconds since the Unix epoch. */
   readonly sinceMs: number
+  /** Every change that has asked for the job knows of this run, and waits for it. */
+  readonly isAwaited?: true | undefined
+  /** An operator has used `--force`, or has unloaded the job, so the agent postpones nothing for this run. */
+  readonly mayBeEnded?: true | undefined
 }
 
 export type EndedRun = JobResult & { readonly invocation?: string | undefined }
@@ -29,12 +33,21 @@ export type JobRuns = {
 }
 
 const optionalText = v.optional(v.string())
+const flag = v.optional(v.literal(true))
 const run = { machineId: v.string(), invocation: optionalText }
 
 export const jobRunsCodec = jsonCodec<JobRuns>(
   v.object({
     active: v.array(
-      v.object({ ...run, bootId: optionalText, launchedHash: optionalText, order: optionalText, sinceMs: v.number() }),
+      v.object({
+        ...run,
+        bootId: optionalText,
+        launchedHash: optionalText,
+        order: optionalText,
+        sinceMs: v.number(),
+        isAwaited: flag,
+        mayBeEnded: flag,
+      }),
     ),
     last: v.array(
       v.object({

@@ -133,8 +133,12 @@ function advance(context: Context, slot: RebootSlot): RebootSlot | readonly Rebo
     const next = { ...slot, state: 'settling', waitsFor: undefined, quiesce: undefined } as const
     return replace(next, { machine, kind: 'reboot-settling' })
   }
-  if (state === 'cleared')
-    return waiting({ kind: request.source === 'fleetlock' ? 'fleetlock' : 'shutdown' }, slot.quiesce)
+  if (state === 'cleared') {
+    if (request.source === 'fleetlock') return waiting({ kind: 'fleetlock' }, slot.quiesce)
+    // The agent does not reboot during a run that has begun after its acknowledgement.
+    const { wait } = units.handshake(machine, request.isForced, slot.quiesce)
+    return waiting(wait?.kind === 'job' && wait.machine === machine ? wait : { kind: 'shutdown' }, slot.quiesce)
+  }
   if (state === 'settling') {
     const wait = units.settleWait(slot) ?? ownMemberWait(context, machine)
     if (wait !== undefined) return waiting(wait)

@@ -3,12 +3,15 @@ import { factKey } from '@cluster/rollout'
 import { forEachLimited } from '../../for-each-limited.ts'
 import type { RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
+import type { ParsedKey } from '../../registry/keyspace.ts'
 import type { LeaderLoop } from '../context.ts'
 import { nextJobRuns, quiesceRequests } from './job-runs.ts'
 
 const writesAtOnce = 8
 const idleMs = 3_600_000
 const retryMs = 1000
+/** The keys in which a command stores its `--force`. */
+const forcingKinds = new Set<ParsedKey['kind']>(['application', 'cordon', 'reboot-request', 'backup', 'step-request'])
 
 export const recordJobRuns: LeaderLoop = (leader, first) => {
   const { registry, observed, eventWriter, clock, signal } = leader
@@ -32,7 +35,7 @@ export const recordJobRuns: LeaderLoop = (leader, first) => {
     )
     if (keys.some(({ kind }) => kind === 'steps' || kind === 'reboot-slots'))
       note(view, [...open, ...quiesceRequests(view).map(({ unit }) => unit)])
-    if (machines.size > 0) note(view, open)
+    if (machines.size > 0 || keys.some(({ kind }) => forcingKinds.has(kind))) note(view, open)
     return due.size > 0
   }
 

@@ -3,8 +3,9 @@
  * later leader notices a run that never ended, and the result, so that it outlives a move and a reboot. Pure.
  */
 import { isExecuting } from '@cluster/fleet-api'
-import { type QuiesceRequest, quoteLengthMax } from '@cluster/rollout'
+import { type GroupSteps, isUpdating, type QuiesceRequest, quoteLengthMax } from '@cluster/rollout'
 import { describeUnit } from '@cluster/unit-file/internal'
+import { backupRecordOf } from '../../registry/backup-records.ts'
 import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
 import type { UnitState } from '../../registry/codec.ts'
 import type { ActiveRun, EndedRun, JobRuns } from '../../registry/job-runs-codec.ts'
@@ -46,7 +47,8 @@ export function nextJobRuns(name: string, input: JobRunsInput): JobRuns | undefi
   for (const state of view.states.get(name)?.values() ?? []) {
     const { machine: machineId, report: { invocation, order } = {} } = state
     const machine = view.machines.get(machineId)
-    if (machine === undefined || machine.isStale || !isWantedOn(unit, machineId) || invocation === undefined) continue
+    const isFollowed = isWantedOn(unit, machineId) || (isSpared(state) && isExecuting(state))
+    if (machine === undefined || machine.isStale || !isFollowed || invocation === undefined) continue
     if (active.some((run) => run.machineId === machineId)) continue
     const known = last.find((run) => run.machineId === machineId && run.invocation === invocation)
     // If only its fleetd was away, the run has gone on.
@@ -62,7 +64,8 @@ export function nextJobRuns(name: string, input: JobRunsInput): JobRuns | undefi
     if ((known === undefined || hasSurvived) && isConclusive) record({ machineId, invocation }, resultOf(state))
   }
 
-  const runs = { active: active.slice(0, machinesMax), last: last.slice(0, machinesMax) }
+  const judged = active.slice(0, machinesMax).map((run) => ({ ...run, ...standingOf(view, unit, run.machineId) }))
+  const runs = { active: judged, last: last.slice(0, machinesMax) }
   const requests = quiesceRequests(view).filter((request) => request.unit === name)
   return active.length + last.length + requests.length === 0 ? undefined : { ...runs, requests }
 }
@@ -70,16 +73,46 @@ export function nextJobRuns(name: string, input: JobRunsInput): JobRuns | undefi
 const isWantedOn = ({ targetState, machine, requirements }: RegistryUnit, id: string): boolean =>
   (targetState === 'launched' || targetState === 'loaded') && (requirements.global || machine === id)
 
+/** Whether the agent postpones a change of the job: see `agent/run-guards.ts`. */
+const isSpared = (state: UnitState | undefined): boolean => state?.report?.reason?.kind === 'job-runs'
+
+/** What the agent cannot see for itself, and needs to tell an operator's command from a change that has missed the run. */
+function standingOf(
+  view: ClusterView,
+  { name, targetState }: RegistryUnit,
+  machine: string,
+): Pick<ActiveRun, 'isAwaited' | 'mayBeEnded'> {
+  const { records } = view
+  const askers = requestHolders(view).filter(({ quiesce }) => quiesce?.some(({ unit }) => unit === name))
+  const isAwaited =
+    askers.length > 0 && askers.every(({ waitsFor, steps }) => waitsFor?.kind === 'job' && !steps?.length)
+  const application = records.application.get(records.owner.get(name) ?? '')
+  // The leader unloads a job only in an update, and when the steps are over.
+  const mayBeRemoval = isUpdating(application?.state) && !askers.some(({ steps }) => steps?.length)
+  const isUnloaded = (targetState === 'inactive' && !mayBeRemoval) || application?.state === 'destroying'
+  const moved = askers.flatMap(({ steps = [] }) => steps.map(({ unit }) => unit))
+  const commands = [
+    isUpdating(application?.state) ? application : undefined,
+    view.machines.get(machine)?.cordon,
+    records.rebootRequest.get(machine),
+    backupRecordOf(view, name)?.record.transfer,
+    ...[name, ...moved].map((unit) => records.stepRequest.get(unit)),
+  ]
+  const mayBeEnded = isUnloaded || commands.some((command) => command?.isForced)
+  return { isAwaited: isAwaited || undefined, mayBeEnded: mayBeEnded || undefined }
+}
+
 function outcomeOf(run: ActiveRun, unit: RegistryUnit, { view, isLost }: JobRunsInput): Outcome {
   const machine = view.machines.get(run.machineId)
   if (machine === undefined) return isLost(run.machineId) ? { result: 'interrupted', cause: 'machine-lost' } : 'running'
   if (machine.bootId !== run.bootId) return { result: 'interrupted', cause: 'rebooted' }
   const state = view.states.get(unit.name)?.get(run.machineId)
   // A step waits until the result is stored, so a unit that is taken away before that was cut off.
-  const isTakenAway =
+  const isUnwanted =
     !isWantedOn(unit, run.machineId) ||
     machine.shutdown !== undefined ||
     (run.launchedHash !== undefined && unit.targetState !== 'launched')
+  const isTakenAway = isUnwanted && !isSpared(state)
   if (state === undefined) return isTakenAway ? stopped : 'running'
   const { invocation, order, isOutdated } = state.report ?? {}
   const isRestarted = order !== run.order || isOutdated === true || (run.launchedHash ?? state.hash) !== state.hash
@@ -103,8 +136,15 @@ function resultOf(state: UnitState): Outcome {
   return reason?.kind === 'condition' ? 'none' : { result: 'success' }
 }
 
-/** The requests that groups and reboots have stored. */
-export function quiesceRequests({ records }: ClusterView): readonly QuiesceRequest[] {
-  const { slots = [], waits = [] } = records.rebootSlots.get('') ?? {}
-  return [...records.steps.values(), ...slots, ...waits].flatMap(({ quiesce = [] }) => quiesce)
+type RequestHolder = Partial<Pick<GroupSteps, 'steps' | 'quiesce'>> & {
+  readonly waitsFor?: { readonly kind: string } | undefined
 }
+
+function requestHolders({ records }: ClusterView): readonly RequestHolder[] {
+  const { slots = [], waits = [] } = records.rebootSlots.get('') ?? {}
+  return [...records.steps.values(), ...slots, ...waits]
+}
+
+/** The requests that groups and reboots have stored. */
+export const quiesceRequests = (view: ClusterView): readonly QuiesceRequest[] =>
+  requestHolders(view).flatMap(({ quiesce = [] }) => quiesce)
