@@ -58,6 +58,8 @@ export type Run = {
   readonly isHeld?: boolean | undefined
   /** It is held for a backup, a move with data or a restore. */
   readonly isPaused?: boolean | undefined
+  /** Its start was refused, because a place that has had files has none. */
+  readonly isDataMissing?: boolean | undefined
   readonly invocation?: string | undefined
   /** systemd's count of automatic restarts. */
   readonly restarts: number

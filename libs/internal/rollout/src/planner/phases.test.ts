@@ -81,6 +81,7 @@ const cases: readonly Case[] = [
   ['unplaced', 'it has no machine yet', { unit: unplaced }, 'unplaced', 'always', true],
   ['passed', 'it has been ready for long enough', { run: { status: 'ready' }, seconds: 5 }, 'ready', 'never', false],
   ['working', 'a job runs', { line: job, run: { isExecuting: true } }, 'unready', 'if changed', false],
+  ['data-missing', 'its start was refused for lack of its data', { run: { status: 'failed', isDataMissing: true } }, 'unready', 'if changed', false],
   ['pausing', 'a backup stops it', { run: { status: 'held', isPaused: true, isStopping: true } }, 'unready', 'always', false],
   ['stopping', 'its old process still serves', { run: { status: 'ready', isStopping: true } }, 'ready', 'always', false],
   ['paused', 'a backup keeps it down', { run: { status: 'held', isPaused: true } }, 'unready', 'if changed', false],

@@ -16,6 +16,7 @@ export type Phase =
   | 'unknown'
   | 'unplaceable'
   | 'unplaced'
+  | 'data-missing'
   | 'passed'
   | 'working'
   | 'pausing'
@@ -85,6 +86,8 @@ const phaseRules: readonly PhaseRule[] = [
   // The engine has yet to find a machine.
   { phase: 'unplaced', when: ({ run }) => run === undefined },
 
+  // The machine has refused the start, because the unit's data is missing. Neither its text nor `Recover=` can change that.
+  { phase: 'data-missing', when: ({ run }) => run?.isDataMissing },
   // The current run has been ready for `MinReadySec=`, or has ended with success.
   { phase: 'passed', when: (_, { hasPassed }) => hasPassed },
 
@@ -137,6 +140,7 @@ export const budgetByPhase: Readonly<Record<Phase, Availability | 'by-health'>> 
   unknown: 'unknown',
   unplaceable: 'unplaced',
   unplaced: 'unplaced',
+  'data-missing': 'unready',
   passed: 'by-health',
   working: 'unready',
   pausing: 'unready',
@@ -172,6 +176,7 @@ export const waitByPhase: Readonly<Record<Phase, Readonly<Record<'changed' | 'an
   unknown: { changed: 'always', any: 'always' },
   unplaceable: { changed: 'unless-forced', any: 'never' },
   unplaced: { changed: 'unless-forced', any: 'always' },
+  'data-missing': { changed: 'always', any: 'never' },
   passed: { changed: 'never', any: 'never' },
   working: { changed: 'unless-manual', any: 'in-step' },
   pausing: { changed: 'always', any: 'always' },
@@ -200,6 +205,7 @@ export const failureByPhase: Readonly<Record<Phase, 'on-refusal' | 'on-fault' | 
   unknown: 'on-refusal',
   unplaceable: 'on-timeout',
   unplaced: 'on-timeout',
+  'data-missing': 'on-refusal',
   passed: 'on-fault',
   working: 'on-fault',
   pausing: 'on-fault',
@@ -231,6 +237,7 @@ export const stepEndByPhase: Readonly<Record<Phase, StepEnd>> = {
   unknown: 'on-fault',
   unplaceable: 'always',
   unplaced: 'on-fault',
+  'data-missing': 'once-current',
   passed: 'always',
   working: 'on-fault',
   pausing: 'on-fault',
@@ -258,6 +265,7 @@ export const blockerByPhase: Readonly<
   unknown: { state: 'unknown', isOpenEnded: false },
   unplaceable: { state: 'unplaced', isOpenEnded: false },
   unplaced: { state: 'unplaced', isOpenEnded: false },
+  'data-missing': { state: 'unready', isOpenEnded: true },
   passed: { state: 'unready', isOpenEnded: false },
   working: { state: 'running', isOpenEnded: true },
   pausing: { state: 'paused', isOpenEnded: true },

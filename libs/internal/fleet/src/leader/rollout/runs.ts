@@ -66,6 +66,7 @@ export function runOf(state: UnitState): Run {
     problem: problemOf(failure) ?? check ?? problemOf(start?.reason ?? restartLoop),
     isHeld: meaning?.isHeld === true,
     isPaused: reason?.kind === 'paused' || undefined,
+    isDataMissing: reason?.kind === 'data-missing' || undefined,
     pending: fetch
       ? { hash: fetch.hash, problem: problemOf(withImageRemedy(fetch.reason)) }
       : (refused ?? failedReload),
