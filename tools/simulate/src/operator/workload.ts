@@ -78,7 +78,9 @@ export function spawnWorkload(
     if (data === undefined || process.readyMs === undefined) return
     // A process whose files have been deleted writes to those files, and creates no new ones.
     if (process.startMs <= (data.emptiedMs ?? -1)) return
-    if (!disk.get(place)) data.filledMs = clock.nowMs()
+    // With an env file, the cluster does not know the volume, and so cannot notice its files.
+    const isNamed = readSetting(text, 'EnvironmentFile') === undefined
+    if (isNamed && (!disk.get(place) || data.filledMs === undefined)) data.filledMs = clock.nowMs()
     process.written = `${how} by ${unit} of ${machine} at ${process.startMs}`
     data.written = process.written
     disk.set(place, process.written)

@@ -32,12 +32,15 @@ export async function checkOutcome(observation: Observation, command: Command): 
     observation,
     argv.findLast((word) => !word.startsWith('-')),
   )?.name
+  // `--leave-data` starts a global unit empty on one machine, and its other copies go on.
+  const isUnmoved = (each: Process): boolean =>
+    destination === undefined
+      ? older(each)
+      : each.machine !== destination && !(isGlobal(each.text) && argv.includes('--leave-data'))
   const wrong = await match(name)
     .with(P.union('stop', 'unload', 'destroy', 'restart'), () => describe(named.find(older)))
     .with('drain', () => describe(alive.find(({ machine, text }) => argv.includes(machine) && !isGlobal(text))))
-    .with('move', () =>
-      describe(named.find((each) => (destination === undefined ? older(each) : each.machine !== destination))),
-    )
+    .with('move', () => describe(named.find(isUnmoved)))
     .with('apply', () => findUnappliedFile(observation, command, alive))
     .otherwise(() => undefined)
   if (wrong !== undefined)
