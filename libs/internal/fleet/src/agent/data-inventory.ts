@@ -7,7 +7,6 @@ import { createKeyedSerialQueue, createTrigger } from '@cluster/prelude'
 import {
   type BackupSet,
   type CopyResult,
-  type CopyTask,
   copyResultSchema,
   type DataInventory,
   dataInventorySchema,
@@ -17,18 +16,25 @@ import {
 import { type DataPlace, dataKey, dataName, describeUnit, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { findGuardedPlaces, hasEnded, pathOfPlace, type UnitManager } from '@cluster/unit-manager'
 import * as v from 'valibot'
+import type { DaemonContext } from '../controller.ts'
 import { FleetError } from '../errors.ts'
+import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { backupRecordOf } from '../registry/backup-records.ts'
+import type { RequestOf } from '../streams/protocol.ts'
 import { withTimeLimit } from '../time-limit.ts'
-import type { AgentContext } from './context.ts'
+import type { DataJobs } from './data-jobs-port.ts'
+import type { SystemdStateCache } from './runtime-cache.ts'
 
 export type DataInventoryKeeper = ReturnType<typeof createDataInventory>
 
-type Options = Pick<
-  AgentContext,
-  'units' | 'dataJobs' | 'registry' | 'observed' | 'runtimeCache' | 'here' | 'events' | 'clock' | 'random'
->
+type Options = Pick<DaemonContext, 'registry' | 'events' | 'clock' | 'random'> & {
+  readonly here: { readonly machine: string }
+  readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
+  readonly units: UnitManager
+  readonly dataJobs?: DataJobs | undefined
+  readonly runtimeCache: SystemdStateCache
+}
 
 /** A place of a loaded unit. `isData` is false for a path of `CreateHostPath=` that the unit only reads. */
 type Use = { readonly place: DataPlace; readonly isData: boolean; readonly isGuarded: boolean }
@@ -36,8 +42,8 @@ type Use = { readonly place: DataPlace; readonly isData: boolean; readonly isGua
 /** When a place without files was last inspected, what its units did then, and since when. */
 type Inspection = { readonly atMs: number; readonly runs: string; readonly runsSinceMs: number }
 
-/** The keys of some entries, and the places that the member knows to be in use here. */
-type CopyQuery = Pick<CopyTask, 'inUse'> & { readonly data: readonly string[] }
+type CopyQuery = RequestOf<'list-copies'>
+type RemovalQuery = RequestOf<'remove-copies'>
 
 const inspectionTimeoutMs = 30_000
 /** A load holds up the agent's round. */
@@ -235,8 +241,8 @@ export function createDataInventory(options: Options) {
     return { asked, result: v.parse(copyResultSchema, await dataJobs.runCopyTask(task, signal)) }
   }
 
-  async function removeCopies(query: CopyQuery, paths: readonly string[], signal: AbortSignal) {
-    const { asked, result } = await runCopyTask(query, paths, signal)
+  async function removeCopies(query: RemovalQuery, signal: AbortSignal) {
+    const { asked, result } = await runCopyTask(query, query.paths, signal)
     for (const { place } of asked) {
       const kinds = result.copies.flatMap((copy) => (copy.data === dataKey(place) ? copy.kind : []))
       if (!kinds.includes('place')) change(place, kinds.length === 0 ? undefined : { hadFiles: undefined })
@@ -298,8 +304,8 @@ export function createDataInventory(options: Options) {
     listCopies: async (query: CopyQuery, signal: AbortSignal): Promise<CopyResult> =>
       (await runCopyTask(query, [], signal)).result,
     /** Deletes those copies of these places that are at `paths`, and gives the ones that are left. Throws as `listCopies`. */
-    removeCopies(query: CopyQuery, paths: readonly string[], signal: AbortSignal): Promise<CopyResult> {
-      const removing = removal.then(() => removeCopies(query, paths, signal))
+    removeCopies(query: RemovalQuery, signal: AbortSignal): Promise<CopyResult> {
+      const removing = removal.then(() => removeCopies(query, signal))
       removal = removing.catch(() => undefined)
       return removing
     },

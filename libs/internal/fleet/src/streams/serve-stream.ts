@@ -3,13 +3,13 @@
 import type { MessageSocket } from '@cluster/http'
 import type { Clock } from '@cluster/prelude'
 import { yieldToEventLoop } from '@cluster/prelude'
+import type { CopyResult } from '@cluster/rollout'
 import type { MachineUsage, OpenUnitSession, PathState } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
-import type { DataInventoryKeeper } from '../agent/data-inventory.ts'
 import { FleetError } from '../errors.ts'
 import { parseStoredJson } from '../registry/stored-value.ts'
 import { createSemaphore } from '../semaphore.ts'
-import { encodeProblem, streamRequestSchema } from './protocol.ts'
+import { encodeProblem, type RequestOf, streamRequestSchema } from './protocol.ts'
 import { createTagResolver, type LoginKeeper, type ResolveTag } from './resolve-tag.ts'
 import { type Masking, type ScanLog, sendNewLines, sendPastLines } from './send-log.ts'
 import { serveSession } from './serve-session.ts'
@@ -25,6 +25,12 @@ export type StreamPorts = {
   readonly resolveTag?: ResolveTag | undefined
 }
 
+/** Measures and deletes the copies of data on this machine. */
+type CopyKeeper = {
+  readonly listCopies: (query: RequestOf<'list-copies'>, signal: AbortSignal) => Promise<CopyResult>
+  readonly removeCopies: (query: RequestOf<'remove-copies'>, signal: AbortSignal) => Promise<CopyResult>
+}
+
 /** Each journalctl that follows takes one of root's 128 inotify instances, which systemd needs too. */
 const logStreamsMax = 48
 const probesMax = 8
@@ -35,7 +41,7 @@ const pullsMax = 16
 
 /** Returns the function that serves one stream, until the member closes it. */
 export function createStreamServer(
-  ports: StreamPorts & { readonly inventory: DataInventoryKeeper },
+  ports: StreamPorts & { readonly inventory: CopyKeeper },
   secrets: Masking & LoginKeeper,
   clock: Clock,
 ) {
@@ -69,9 +75,7 @@ export function createStreamServer(
       )
       .with({ kind: 'remove-copies' }, async (query) =>
         // A deletion that has begun goes on without its caller, so that no half of a copy is left.
-        socket.send(
-          JSON.stringify(await ports.inventory.removeCopies(query, query.paths, new AbortController().signal)),
-        ),
+        socket.send(JSON.stringify(await ports.inventory.removeCopies(query, new AbortController().signal))),
       )
       .with({ kind: 'session' }, (session) => asSession(() => serveSession(ports.openSession, session, socket)))
       .with({ kind: 'usage' }, async () => socket.send(encodeUsage(await ports.readUsage(), clock.monotonicMs())))
