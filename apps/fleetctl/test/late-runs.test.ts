@@ -128,6 +128,33 @@ it('a restart of the job itself ends a run that an update waits for', async () =
   expect(isMade()).toBe(true)
 })
 
+it('a run that begins while StartAfter= delays the restart is waited for, too', async () => {
+  const { world, cluster, succeed, run } = await openBackupWorld()
+  for (const [path, text] of Object.entries({
+    'gate.service': db(),
+    'shop/db.service': db(),
+    'shop/job.service': job(),
+    'shop/job.timer': '[Timer]\nOnCalendar=03:00\n',
+  }))
+    world.files.set(path, text)
+  for (const line of ['load gate.service', 'apply --yes shop/']) await succeed(line)
+  world.files.set('shop/db.service', serviceText('Nice=1', 'StartAfter=gate.service'))
+  await succeed('apply --yes --no-block shop/')
+  await advance(world, 3000)
+  expect((await run('status db.service')).output).toContain('waits until gate.service is ready')
+  const { systemd } = cluster.machine(cluster.runsOn('db.service')[0] ?? 0)
+  systemd.slowStart('job.service')
+  systemd.activate('job.service')
+  await succeed('start gate.service')
+  await advance(world, 3000)
+  expect((await run('status')).output).toMatch(
+    /db.service on m\d waits with its change: the job job.service is running/,
+  )
+  systemd.finishStart('job.service')
+  await advance(world, 5000)
+  expect((await run('status shop/')).output).toContain('revision 2 is done')
+})
+
 it('a machine that sees only its own units postpones a move, too', async () => {
   const { cluster } = await inLateRun(changes.move, { config: { agentView: 'slice' } })
   expect(cluster.runsOn('db.service')).toEqual([1])

@@ -44,6 +44,30 @@ it('an update, a restart and a move cut off no run of a timer that elapses at ev
   await sh('fleetctl destroy --yes busy/')
 })
 
+it('an update waits for a run that systemctl starts after the acknowledgement', async () => {
+  // `StartAfter=` keeps the agent from restarting the server, so the job can be started after the leader has acted.
+  const write = (fleet: string): string => `mkdir -p late
+    printf '[Service]\\nExecStart=/bin/sleep 100${fleet.length}\\n[X-Fleet]\\nMinReadySec=1\\n${fleet}\\n' > late/server.service
+    printf '[Unit]\\nRequires=server.service\\n[Service]\\nType=oneshot\\nExecStart=/bin/sh -c "echo begun >> /var/late; until [ -e /var/go ]; do sleep 0.1; done; echo ended >> /var/late"\\n[X-Fleet]\\nMachineOf=server.service\\n' > late/work.service
+    printf '[Timer]\\nOnCalendar=2099-01-01\\n' > late/work.timer`
+  const untilPrinted = (command: string, pattern: RegExp): Promise<string> =>
+    until(() => sh(`${command} 2>&1 || true`), { what: String(pattern), is: (text) => pattern.test(text) })
+  await sh(`printf '[Service]\\nExecStart=/bin/sleep 1000\\n' > gate.service; fleetctl load gate.service
+    ${write('')}; fleetctl cordon node1; fleetctl apply --yes late/; fleetctl uncordon node1
+    ${write('StartAfter=gate.service')}; fleetctl apply --yes --no-block late/`)
+  await untilPrinted('fleetctl status server.service', /waits until gate.service is ready/)
+  await cluster.sh('m2', 'systemctl start --no-block work.service')
+  await sh('fleetctl start gate.service')
+  await untilPrinted(
+    'fleetctl status',
+    /server.service on node2 waits with its change: the job work.service is running/,
+  )
+  await cluster.sh('m2', 'touch /var/go')
+  await untilPrinted('fleetctl status late/', /revision 2 is done/)
+  expect(await cluster.sh('m2', 'cat /var/late')).toBe('begun\nended\n')
+  await sh('fleetctl destroy --yes late/; fleetctl destroy --yes gate.service')
+})
+
 it('a timer runs once for each of its times: when it moves back, and when its time falls into a failover', async () => {
   const start = Math.ceil(Date.now() / 1000) + 30
   const times = [start, start + 35, start + 85, start + 86_400].map((seconds) => new Date(seconds * 1000))
