@@ -109,7 +109,9 @@ export function createCluster(
       largeFiles: network.members.size === 0 ? undefined : largeFilesOf,
       ports: {
         ...(Number(memberCount) > 0 && { [isAgent ? 'remoteStore' : 'store']: membership }),
-        ...(Number(memberCount) > 0 && { ...linkPorts, streamPorts }),
+        // On an external store there are no links, so a fleetd has streams only to its own machine.
+        ...(Number(memberCount) > 0 && linkPorts),
+        streamPorts,
         readLog: async function* () {},
         probePort,
       },

@@ -178,7 +178,7 @@ export async function typeRemedies(operator: Operator): Promise<readonly Cluster
         'correct',
       )
       // On an external store, machines have no links, and the operator cannot type on another machine.
-      if (output?.includes('run the command there') && treated.at(-1) === trouble) treated.pop()
+      if (/ on m\d .*run the command there/.test(output ?? '') && treated.at(-1) === trouble) treated.pop()
       if (exit === 2) operator.report('settling', 'remedy-is-no-command', trouble.next)
     }
   }

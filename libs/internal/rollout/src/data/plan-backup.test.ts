@@ -76,3 +76,19 @@ it('a transfer that is not admitted for a day fails, and leaves the units runnin
   expect(after(24 * hourMs - 1)).toBe(record)
   expect(after(24 * hourMs)?.transfer).toMatchObject({ failure: { kind: 'not-ready' }, keepsStopped: undefined })
 })
+
+it.each([
+  ['keeps', ['shop', 'uploads'], true],
+  ['forgets', ['uploads'], false],
+])('a set %s its backup of state:shop when its places become %j', (_, names, isKept) => {
+  const setOf = (states: readonly string[]): BackupRecord['set'] => ({
+    ...initial.set,
+    places: states.map((name) => ({ place: { kind: 'state', name }, excludes: [] })),
+  })
+  const latest = { id: 'a1', atMs: 1 }
+  const verified = { snapshot: latest, machine: 'm2', atMs: 2 }
+  const record = { set: setOf(['shop']), sinceMs: 0, copies: [], latest, verified }
+  const next = planBackupRecord(record, { ...nothingSeen, hasUnits: true, set: setOf(names) })
+  const facts = isKept ? [latest, verified, undefined] : [undefined, undefined, true]
+  expect([next?.latest, next?.verified, next?.hasRepository]).toEqual(facts)
+})

@@ -4,6 +4,7 @@
  * changes back only if the new machine has reported that its stopped units have not changed that copy.
  */
 import { groupBy } from '@cluster/prelude'
+import { dataKey } from '@cluster/unit-file/internal'
 import type { ApplicationState } from '../application.ts'
 import { factKey } from '../facts/fact.ts'
 import {
@@ -98,7 +99,17 @@ export function planBackupRecord(record: BackupRecord | undefined, seen: BackupO
   }
   if (isTransferring(transfer)) return advance(next, transfer, seen)
   if (set === undefined) return record.transfer?.keepsStopped ? next : undefined
-  return factKey(set) === factKey(record.set) ? next : { ...next, set }
+  return factKey(set) === factKey(record.set) ? next : withSet(next, set, nowMs)
+}
+
+/** A snapshot belongs to a set only if it has one of its places. So a set whose places are all new has no backup yet. */
+function withSet(record: BackupRecord, set: BackupSet, nowMs: number): BackupRecord {
+  const known = record.set.places.map(({ place }) => dataKey(place))
+  if (record.latest === undefined || set.places.some(({ place }) => known.includes(dataKey(place))))
+    return { ...record, set }
+  const { latest, reporters, verified, verification, lastRun, ...rest } = record
+  // The agent reports its last run again if the record has another.
+  return { ...rest, set, sinceMs: nowMs, hasRepository: true, lastRun: lastRun && { endedAtMs: lastRun.endedAtMs } }
 }
 
 /** Whether a unit that has yet to come could otherwise start on empty or half-replaced data. */
