@@ -6,10 +6,11 @@ import type { BackupResult } from '@cluster/rollout'
 import type { DataContext } from './ports.ts'
 import { mountOf, whyNotLocal } from './storage.ts'
 
-/** The directory or the host in a value of `RESTIC_REPOSITORY`. It has neither for a provider's service, and for rclone. */
+/** The directory or the host in a value of `RESTIC_REPOSITORY`. It has neither for a provider's service, and for a remote of rclone. */
 export function parseRepositoryAddress(address: string): { readonly path?: string; readonly host?: string } {
   const [, scheme = 'local', rest = address] = /^([a-z\d]+):(.*)$/s.exec(address) ?? []
   if (scheme === 'local') return { path: rest }
+  if (scheme === 'rclone' && /^(?::local:|\/|[^:]*$)/.test(rest)) return { path: rest.replace(/^:local:/, '') }
   if (!['rest', 's3', 'sftp'].includes(scheme)) return {}
   if (rest.startsWith('http+unix:')) return { host: 'localhost' }
   const [, bracketed, plain] = /^(?:(?:https?:)?\/\/)?(?:[^/]*@)?(?:\[([^\]]+)\]|([^:/]+))/.exec(rest) ?? []

@@ -15,6 +15,8 @@ const nobody = 65_534
 const setIdBits = 0o6000
 const reportedMax = 20
 
+type CheckedPlace = Pick<LocalPlace, 'name' | 'snapshotPath' | 'path' | 'isMountPoint' | 'excludes' | 'followed'>
+
 /**
  * Refuses a copy that root would be misled by, and takes the privileges out of any other. Owners and permissions stay:
  * they give rights only to the data itself.
@@ -23,7 +25,8 @@ const reportedMax = 20
  * @returns what it has removed, for the operator
  * @throws `place-unsupported`
  */
-export function secureCopy(place: LocalPlace, copy: string): readonly string[] {
+export function secureCopy(place: CheckedPlace, copy: string): readonly string[] {
+  if (inspect(copy) === undefined) throw forged(`the snapshot has nothing of ${place.name}, although it lists it`)
   refuseWrongType(place, copy)
   for (const relative of place.followed) refuseNewExit(place, copy, relative)
   const stripped: string[] = []
@@ -56,7 +59,7 @@ const forged = (text: string, remedy = ''): DataFailureError =>
   })
 
 /** A backup saves what is behind a link, so no snapshot of ours has one as a place. */
-function refuseWrongType({ name, snapshotPath, isMountPoint }: LocalPlace, copy: string): void {
+function refuseWrongType({ name, snapshotPath, isMountPoint }: CheckedPlace, copy: string): void {
   const status = inspect(copy)
   const mayBeFile = isPathWithin(snapshotPath, `${snapshotRoot}/path`) && !isMountPoint
   if (status?.isDirectory() || (mayBeFile && status?.isFile())) return
@@ -64,7 +67,7 @@ function refuseWrongType({ name, snapshotPath, isMountPoint }: LocalPlace, copy:
 }
 
 /** Refuses a link that takes a path which root follows out of the place, unless the place has that very link now. */
-function refuseNewExit(place: LocalPlace, copy: string, relative: string): void {
+function refuseNewExit(place: CheckedPlace, copy: string, relative: string): void {
   const exit = findExit(place, copy, relative)
   if (exit === undefined || JSON.stringify(exit) === JSON.stringify(findExit(place, place.path, relative))) return
   const link = join(place.path, exit.link)
@@ -75,7 +78,7 @@ function refuseNewExit(place: LocalPlace, copy: string, relative: string): void 
 }
 
 /** The link by which a path leaves the tree at `top`, with the rest of the path; `undefined` if it stays inside. */
-function findExit(place: LocalPlace, top: string, relative: string) {
+function findExit(place: CheckedPlace, top: string, relative: string) {
   let names = relative.split('/')
   for (let count = 1, hops = 0; count <= names.length; count++) {
     const [link, rest] = [names.slice(0, count).join('/'), names.slice(count)]
@@ -92,7 +95,7 @@ function findExit(place: LocalPlace, top: string, relative: string) {
 }
 
 /** Where a link leads, relative to its place; `undefined` unless that is certain to be inside it. */
-function innerTarget({ path }: LocalPlace, link: string, target: string): string | undefined {
+function innerTarget({ path }: CheckedPlace, link: string, target: string): string | undefined {
   const isAbsolute = target.startsWith(`${path}/`)
   const way = isAbsolute ? target.slice(path.length).replace(/^\/+/, '') : target
   // After a name, `..` depends on whether that name is a link. A name that is not UTF-8 cannot be looked up here.

@@ -1,11 +1,15 @@
 /** A verification: checks the repository, and restores one snapshot into a scratch directory. It takes no lock. */
-import { mkdirSync, mkdtempSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, realpathSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import type { Snapshot } from '@cluster/rollout'
+import { dataName } from '@cluster/unit-file/internal'
+import { pathOfPlace } from '@cluster/unit-manager'
 import { DataFailureError, damaged, failureOf } from './failure.ts'
 import type { DataContext } from './ports.ts'
 import { mebibytes, spaceFor } from './restore.ts'
-import { snapshotRoot } from './snapshots.ts'
+import { listSnapshots } from './save.ts'
+import { secureCopy } from './secure-copy.ts'
+import { isComplete, snapshotPathOf, snapshotRoot } from './snapshots.ts'
 import { mountOf, whyNotLocal } from './storage.ts'
 
 /** The task's unit has `PrivateTmp=`, so systemd deletes what a kill or a power cut leaves in here. */
@@ -18,7 +22,7 @@ const attemptsMax = 4
 const reservedBytes = ({ host }: DataContext, directory: string): number =>
   Math.min(host.totalBytes(directory) / 10, 5 * 1024 ** 3)
 
-/** Throws `damaged`, `no-snapshot`, `no-space`, and the failures of a repository that cannot be opened. */
+/** Throws `damaged`, `no-snapshot`, `no-space`, `place-unsupported`, and the failures of a repository that cannot be opened. */
 export async function verifySnapshot(context: DataContext, { id }: Snapshot): Promise<void> {
   const { repository, host, hostName, signal } = context
   const parent = host.root + scratchParent
@@ -47,7 +51,8 @@ export async function verifySnapshot(context: DataContext, { id }: Snapshot): Pr
 
 async function checkAndRestore(context: DataContext, id: string, scratch: string): Promise<void> {
   const { repository, host, hostName } = context
-  if (!(await repository.list(context)).some((each) => each.id === id)) {
+  const stored = (await listSnapshots(context)).find((each) => isComplete(each) && each.id === id)
+  if (stored === undefined) {
     const text = `the repository, as ${hostName} sees it, lacks the snapshot ${id.slice(0, 8)}`
     const hint = `check that RESTIC_REPOSITORY is the same place on all machines, and run: fleetctl data backup ${context.set.unit}`
     throw new DataFailureError({ kind: 'no-snapshot', text, hint })
@@ -67,6 +72,13 @@ async function checkAndRestore(context: DataContext, id: string, scratch: string
     const isUnreadable = kind === 'failed' && !context.signal.aborted
     throw isUnreadable ? damaged(context, `the snapshot ${id.slice(0, 8)} cannot be restored: ${text}`) : error
   })
+  // The checks of a restore. They ask no container engine, which this machine may lack.
+  for (const { place, excludes, followed = [] } of context.set.places) {
+    const snapshotPath = snapshotPathOf(place)
+    const path = host.root + (pathOfPlace(place) ?? snapshotPath)
+    const checked = { name: dataName(place), snapshotPath, path, isMountPoint: false, excludes, followed }
+    if (stored.paths.includes(snapshotPath)) secureCopy(checked, realpathSync(target) + snapshotPath)
+  }
 }
 
 /** Stops `work` when the reserve is reached: the machine's units write too, and a snapshot can lie about its size. */

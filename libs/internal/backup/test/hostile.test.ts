@@ -39,10 +39,19 @@ describe('a forged snapshot', () => {
   ])('is refused before anything changes if its place is %s', async (_, node, text) => {
     const { home, other, snapshot } = await forge({ '': node })
     expect(await home.task({ action: 'stage' })).toMatchObject(refusal(text))
+    expect(await other.task({ action: 'verify', snapshot: { id: snapshot.id, atMs: 0 } })).toMatchObject(refusal(text))
     // A move stages nothing before its last task.
     expect(await other.task({ action: 'install', snapshot: { id: snapshot.id, atMs: 0 } })).toMatchObject(refusal(text))
     expect([home.read('/var/lib/db'), stagingIn(home, '/var/lib')]).toEqual([{ rows: 'old' }, []])
     expect(readdirSync(other.path('/var/lib'))).toEqual(['fleet'])
+  })
+
+  it('is not verified if a directory above its place is a link', async () => {
+    const { other, snapshot } = await forge({})
+    snapshot.nodes.clear()
+    snapshot.nodes.set('/run/fleet-data/state', link('/var/lib'))
+    const verified = await other.task({ action: 'verify', snapshot: { id: snapshot.id, atMs: 0 } })
+    expect(verified).toMatchObject(refusal('has nothing of state:db'))
   })
 
   it('restores nothing outside the places of the set', async () => {
@@ -79,8 +88,10 @@ describe('a forged snapshot', () => {
     ['a link into an excluded path', { conf: link('cache') }],
     ['a loop', { conf: link('conf') }],
   ] as const)('is refused if a path that root follows for the units leaves the place by %s', async (_, nodes) => {
-    const { other } = await forge(nodes, { followed: ['conf/env'], excludes: ['cache'] })
-    expect(await other.restore()).toMatchObject(refusal('root would follow it when the units start'))
+    const { other, snapshot } = await forge(nodes, { followed: ['conf/env'], excludes: ['cache'] })
+    const verified = await other.task({ action: 'verify', snapshot: { id: snapshot.id, atMs: 0 } })
+    for (const result of [verified, await other.restore()])
+      expect(result).toMatchObject(refusal('root would follow it when the units start'))
   })
 
   it('may have such a link once the administrator has made it on this machine', async () => {

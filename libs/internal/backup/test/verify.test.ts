@@ -51,6 +51,16 @@ it('a verification fails if the repository is damaged, or has lost the snapshot'
   expect(scratch()).toEqual([])
 })
 
+it.each([
+  ['is a first pass', { tags: ['partial'] }],
+  ['belongs to another instance', { tags: ['complete', 'instance=2'] }],
+  ['has none of the places', { paths: ['/run/fleet-data/state/other'] }],
+])('a snapshot that a restore would not take is not verified: it %s', async (_, change) => {
+  const { repository, verify } = await openWorld()
+  for (const each of repository.snapshots) Object.assign(each, change)
+  expect(await verify()).toMatchObject({ failure: { kind: 'no-snapshot' } })
+})
+
 it('a snapshot whose content is corrupt counts as damage, although the check passes', async () => {
   const { repository, verify } = await openWorld()
   repository.before = (operation) => {
@@ -112,6 +122,8 @@ it.each([
   ['sftp://restic@[fd00::2]:2222//srv/shop', false, ['fd00::2']],
   ['s3:https://s3.example.org/backups/a@b', false, ['192.0.2.1']],
   ['b2:localhost:shop', false, []],
+  ['rclone:/var/backups/shop', true, []],
+  ['rclone::local:/mnt/nfs/shop', false, []],
 ])('a backup to %s reports that the repository is on its own machine: %s', async (address, isLocal, addresses) => {
   const { machine, repository } = createWorld()
   const home = machine('node1', { '/var/lib/db/1': 'rows' })
