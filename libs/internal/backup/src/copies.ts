@@ -1,13 +1,22 @@
 /** Finds, measures and deletes the copies that the places of a machine's inventory have on its disks. It needs no restic. */
 import { readdirSync, renameSync, unlinkSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
-import { type Clock, isPathWithin } from '@cluster/prelude'
+import { type Clock, isPathWithin, tryOrUndefined } from '@cluster/prelude'
 import type { CopyResult, CopyTask, InventoryEntry, StoredCopy } from '@cluster/rollout'
 import { canHoldData, type DataPlace, dataKey } from '@cluster/unit-file/internal'
 import { pathOfPlace } from '@cluster/unit-manager'
 import { failureOf } from './failure.ts'
 import type { DataPorts } from './ports.ts'
-import { ifPresent, inspect, openDirectory, removeTree, resolveLinks, walk, withEntry } from './safe-path.ts'
+import {
+  ifPresent,
+  inspect,
+  openDirectory,
+  removeTree,
+  resolveLinks,
+  untrustedLink,
+  walk,
+  withEntry,
+} from './safe-path.ts'
 import { mountOf, whyNotLocal } from './storage.ts'
 import { isRestoreEntry } from './swap.ts'
 
@@ -20,9 +29,15 @@ type Found = StoredCopy & { readonly place: DataPlace; readonly real?: string | 
 const measureMsMax = 4000
 
 /** Deletes the copies that the task names, unless one is in use or has an obstacle, and gives the others. */
-export async function runCopyTask(context: CopyContext, { entries, inUse, remove }: CopyTask): Promise<CopyResult> {
+export async function runCopyTask(context: CopyContext, task: CopyTask): Promise<CopyResult> {
+  const { entries, inUse, others = [], remove } = task
   const used = await findUsedPaths(context, inUse)
-  const found = (await Promise.all(entries.map((entry) => findCopies(context, entry, used)))).flat()
+  const known = [...[...entries, ...inUse].map(({ place }) => place), ...others].flatMap((place) => {
+    const path = pathOfPlace(place)
+    const { root } = context.host
+    return (path && tryOrUndefined(() => resolveLinks(root, root + path).path)) || []
+  })
+  const found = (await Promise.all(entries.map((entry) => findCopies(context, entry, used, known)))).flat()
   const left: Found[] = []
   // What a restore has set aside may lie inside its place, and so goes first.
   for (const copy of found.toSorted((one, other) => one.kind.localeCompare(other.kind))) {
@@ -34,7 +49,8 @@ export async function runCopyTask(context: CopyContext, { entries, inUse, remove
   const isLate = (): boolean => context.clock.monotonicMs() > endsAtMs
   return {
     copies: left.map(({ place, real, ...copy }) => ({
-      ...(real && measure(real, context.clock.nowMs(), isLate)),
+      // A unit can make its directories too deep to walk, and that must not hide the other copies.
+      ...(real && tryOrUndefined(() => measure(real, context.clock.nowMs(), isLate))),
       ...copy,
     })),
   }
@@ -45,16 +61,29 @@ const failedWith = (error: unknown): string =>
     .text.replace(/\p{Cc}+/gu, ' ')
     .slice(0, 1000)
 
-/** The real path of a place; `undefined` for a volume that does not exist. Throws if it is not on a disk of this machine. */
-async function locate({ volumes, host: { root }, signal }: CopyContext, place: DataPlace): Promise<string | undefined> {
+/**
+ * The real path of a place; `undefined` for a volume that does not exist. Throws if it is not on a disk of this machine.
+ * @param known real paths of data, in which the root of a container can have made a link
+ */
+async function locate(
+  { volumes, host: { root }, signal }: CopyContext,
+  place: DataPlace,
+  known: readonly string[] = [],
+) {
+  const resolve = (named: string): string => {
+    const { path, links } = resolveLinks(root, named)
+    const link = links.find((each) => known.some((outer) => isPathWithin(each, outer)))
+    if (link !== undefined) throw untrustedLink(link)
+    return path
+  }
   if (place.kind !== 'volume') {
-    const own = resolveLinks(root, root + pathOfPlace(place)).path
+    const own = resolve(root + pathOfPlace(place))
     const ofDynamicUser =
       place.kind === 'state' && inspect(own) === undefined && `${root}/var/lib/private/${place.name}`
     return ofDynamicUser && inspect(ofDynamicUser) !== undefined ? ofDynamicUser : own
   }
   const storage = await volumes.inspect(place, signal)
-  if (storage === undefined || storage.kind === 'directory') return storage && resolveLinks(root, storage.path).path
+  if (storage === undefined || storage.kind === 'directory') return storage && resolve(storage.path)
   throw new Error(`it ${storage.reason}`)
 }
 
@@ -84,6 +113,7 @@ async function findCopies(
   context: CopyContext,
   entry: InventoryEntry,
   used: readonly UsedPath[],
+  known: readonly string[],
 ): Promise<readonly Found[]> {
   const { place } = entry
   const { root } = context.host
@@ -101,7 +131,7 @@ async function findCopies(
   } as const
   let real: string | undefined
   try {
-    real = await locate(context, place)
+    real = await locate(context, place, known)
   } catch (error) {
     return [{ ...named, obstacle: failedWith(error) }]
   }

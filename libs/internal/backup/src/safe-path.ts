@@ -163,8 +163,9 @@ export type Entry = {
 export function* walk(path: string, isSkipped?: (relative: string, directory?: Opened) => boolean): Generator<Entry> {
   function* visit(parent: Opened, name: Buffer, relative: string): Generator<Entry> {
     const pinned = Buffer.concat([Buffer.from(`${parent.pinned}/`), name])
-    const status = lstatSync(pinned, { throwIfNoEntry: false })
-    if (status === undefined || isSkipped?.(relative)) return
+    // A skipped entry may be the mount point of a network file system whose server does not answer.
+    const status = isSkipped?.(relative) ? undefined : lstatSync(pinned, { throwIfNoEntry: false })
+    if (status === undefined) return
     if (status.isDirectory()) {
       using directory = ifPresent(() => open(pinned, constants.O_DIRECTORY))
       if (directory === undefined || isSkipped?.(relative, directory)) return

@@ -1,4 +1,5 @@
 /** `data remove` on real files. */
+import { execFileSync } from 'node:child_process'
 import { existsSync, symlinkSync, utimesSync } from 'node:fs'
 import type { CopyTask, InventoryEntry } from '@cluster/rollout'
 import { createWorld, type Machine } from '@cluster/testing/support/backup-world'
@@ -87,6 +88,35 @@ it('follows no link in a place or beside it', async () => {
     symlinkSync(machine.path('/srv/other'), machine.path(link))
   expect(await removeAll(machine, { place: state('db') })).toEqual([])
   expect([existsSync(machine.path('/var/lib/db')), machine.read('/srv')]).toEqual([false, { 'other/file': '' }])
+})
+
+it.each([
+  ['is deleted too', { entries: [{ place: path('/srv/app') }] }],
+  ['a unit uses', { inUse: [{ unit: 'web.service', place: path('/srv/app') }] }],
+  ['the request does not name', { others: [path('/srv/app')] }],
+])('follows no link that the root of a container can have made in a place which %s', async (_, outer) => {
+  const machine = createWorld().machine('m1', { '/srv/app/': '', '/var/lib/victim/rows': 'rows' })
+  symlinkSync(machine.path('/var/lib/victim'), machine.path('/srv/app/uploads'))
+  const { entries, ...known } = { entries: [], inUse: [], ...outer }
+  const task = { ...known, entries: [{ place: path('/srv/app/uploads') }, ...entries], remove: ['/var/lib/victim'] }
+  const { copies } = await runCopyTask(machine.context(), task)
+  expect(machine.read('/var/lib')).toEqual({ 'victim/rows': 'rows' })
+  expect(copies[0]).toMatchObject({ path: '/srv/app/uploads', obstacle: expect.stringContaining('is a link') })
+})
+
+it("deletes a place behind root's link to another disk", async () => {
+  const machine = createWorld().machine('m1', { '/mnt/disk/db/rows': '' })
+  symlinkSync(machine.path('/mnt/disk/db'), machine.path('/var/lib/db'))
+  expect([await removeAll(machine, { place: state('db') }), machine.read('/mnt')]).toEqual([[], {}])
+})
+
+it('lists the other places although one has directories too deep to measure', async () => {
+  const machine = createWorld().machine('m1', { '/var/lib/deep/': '', '/var/lib/db/rows': '' })
+  const cwd = machine.path('/var/lib/deep')
+  execFileSync('mkdir', ['-p', 'd/'.repeat(8000)], { cwd })
+  const task = { entries: [{ place: state('deep') }, { place: state('db') }], inUse: [], remove: [] }
+  const listing = runCopyTask(machine.context(), task).finally(() => execFileSync('rm', ['-r', 'd'], { cwd }))
+  expect((await listing).copies.map(({ bytes }) => typeof bytes)).toEqual(['undefined', 'number'])
 })
 
 it('empties a mount point, and deletes a volume and the directory of a dynamic user', async () => {

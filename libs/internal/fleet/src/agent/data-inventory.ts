@@ -237,7 +237,8 @@ export function createDataInventory(options: Options) {
     if (dataJobs === undefined) throw new FleetError('fleet/stream', 'it runs its units without systemd')
     await Promise.all([refresh(signal), adoptUnits()])
     const asked = data.flatMap((each) => entries?.get(each) ?? []).filter(({ unit }) => unit !== undefined)
-    const task = { entries: asked, inUse: [...inUse, ...placesInUse()], remove }
+    const others = [...(entries?.values() ?? [])].flatMap((entry) => (asked.includes(entry) ? [] : entry.place))
+    const task = { entries: asked, inUse: [...inUse, ...placesInUse()], others, remove }
     return { asked, result: v.parse(copyResultSchema, await dataJobs.runCopyTask(task, signal)) }
   }
 

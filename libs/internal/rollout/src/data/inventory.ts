@@ -61,6 +61,8 @@ export type StoredCopy = Stored<typeof storedCopySchema>
 export type CopyTask = {
   readonly entries: readonly InventoryEntry[]
   readonly inUse: Stored<typeof placesInUseSchema>
+  /** The other places of the machine's inventory. A link inside one of them is not followed. */
+  readonly others?: readonly InventoryEntry['place'][]
   /** Deletes the copies at these paths, unless they have an obstacle. */
   readonly remove: readonly string[]
 }
