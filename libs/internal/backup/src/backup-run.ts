@@ -5,6 +5,7 @@ import { withCommandCopies } from './command-copies.ts'
 import { DataFailureError, failureOf } from './failure.ts'
 import { filesOf, readJson, writeJson } from './job-files.ts'
 import {
+  areWritersDown,
   giveUpAfterADay,
   waitForStep,
   waitUntilResumed,
@@ -118,6 +119,13 @@ async function save(context: DataContext, earlier: readonly StoredSnapshot[], wa
   const { places, skipped: leftOut } = await choosePlaces(context, notes)
   for (const { name, reason } of leftOut) say(`Leaving out ${name}, which ${reason}.`)
   const skipped = leftOut.map(({ name }) => name)
+  if (set.mode === 'live' && set.commands !== undefined && (await areWritersDown(context))) {
+    say('Saving the files without BackupCommand=, because the units are stopped.')
+    const partial = await savePartial(context, places, parentFor('partial', earlier)?.id)
+    const snapshot = await withoutRejected(context, () => saveStopped(context, notes, partial, readStarting))
+    if (snapshot !== undefined) return { snapshot, partial, skipped }
+    await waitUntilStarted(context, readStarting)
+  }
   say(`Saving ${places.map(({ name }) => name).join(', ') || 'no files'} while the units run.`)
   if (set.mode === 'live') {
     const pass = { kind: 'running', parent: parentFor('running', earlier)?.id } as const

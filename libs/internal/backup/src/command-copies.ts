@@ -7,9 +7,9 @@ import { join } from 'node:path'
 import { tryOrUndefined } from '@cluster/prelude'
 import type { BackupSet } from '@cluster/rollout'
 import { DataFailureError, failureOf } from './failure.ts'
-import type { LocalPlace } from './places.ts'
+import { hasFiles, type LocalPlace } from './places.ts'
 import type { DataContext } from './ports.ts'
-import { inspect, openDirectory, removeTree, untrustedLink } from './safe-path.ts'
+import { inspect, isRoots, openDirectory, removeTree, untrustedLink } from './safe-path.ts'
 import { copyDirectoryName, isRestoreEntry } from './swap.ts'
 
 type Command = NonNullable<BackupSet['commands']>[number]
@@ -45,7 +45,7 @@ async function runCommand(context: DataContext, { unit, command }: Command): Pro
     new DataFailureError({ kind: 'failed', text: `BackupCommand= of ${unit} ${text}`, hint })
   const [state] = await units.states([unit], context.signal)
   if (state?.activeState !== 'active' && state?.activeState !== 'reloading')
-    throw failure('needs the unit, which does not run', `start it: fleetctl start ${unit}`)
+    throw failure('needs the unit, which does not run', `stop all units of the data, or: fleetctl start ${unit}`)
   say(`Running BackupCommand= of ${unit}.`)
   const [limit, ended] = [new AbortController(), new AbortController()]
   void clock.sleep(set.pauseMs, ended.signal).then(() => ended.signal.aborted || limit.abort())
@@ -84,6 +84,10 @@ function chooseSource(place: LocalPlace, before: readonly string[] = []): LocalP
   if (inspect(path)?.isSymbolicLink()) throw untrustedLink(path)
   const copied = entriesOf(path).map(({ name }) => name)
   if (copied.length === 0) return place
+  if (!hasFiles({ ...place, path }) && hasFiles(place)) {
+    const text = `the copy that BackupCommand= has made of ${place.name} has only empty directories`
+    throw new DataFailureError({ kind: 'failed', text, hint: 'let the command fail if it cannot copy the files' })
+  }
   const lacking = dataEntriesOf(place).filter((name) => before.includes(name) && !copied.includes(name))
   if (lacking.length === 0) return { ...place, path, isMountPoint: false, mounts: [] }
   throw new DataFailureError({
@@ -98,6 +102,9 @@ function createCopyDirectory(place: LocalPlace): void {
   removeTree(copyPathOf(place))
   using parent = openDirectory(place.path)
   using copy = openDirectory(copyPathOf(place), 0o700)
+  // The unit can rename a directory of another user to this name, and would then be made its owner.
+  if (!isRoots(fstatSync(copy.descriptor)) || readdirSync(copy.pinned).length > 0)
+    throw new Error(`${copyPathOf(place)} was replaced while it was created`)
   const { uid, gid, mode } = fstatSync(parent.descriptor)
   fchownSync(copy.descriptor, uid, gid)
   fchmodSync(copy.descriptor, mode & 0o7777)

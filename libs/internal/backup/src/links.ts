@@ -27,17 +27,21 @@ export function refuseLinksOut({ set, host }: DataContext, places: readonly Loca
     return isData && isOnDisk && !isExcluded
   }
   for (const { name, path, excludes } of places) {
-    // There a link means a path of the container, which reaches no data of the machine but its mounts.
-    if (set.places.some(({ place, isInContainer }) => isInContainer && dataName(place) === name)) continue
+    const { place, isInContainer } = set.places.find((each) => dataName(each.place) === name) ?? {}
+    // A link in a volume means a path of the container. In a directory of the machine, it may as well be the operator's.
+    if (isInContainer && place?.kind === 'volume') continue
     for (const { relative, pinned, status } of walk(path, (each) => excludes.includes(each) || isRestoreEntry(each))) {
       // Only the name and the type of the target are read. A dangling link has none.
       const target = status.isSymbolicLink() ? tryOrUndefined(() => realpathSync.native(pinned)) : undefined
       if (target === undefined || !isUnsavedData(target)) continue
       const [link, outside] = [`${path}/${relative}`, target].map((each) => each.slice(host.root.length))
+      const remedy = isInContainer
+        ? `mount ${outside} into the container`
+        : `add ReadWritePaths=${outside} to [Service]`
       throw new DataFailureError({
         kind: 'link-out',
         text: `${link} is a link to ${outside}, which is not among the data of ${set.unit} and would not be saved`,
-        hint: `to save it, add ReadWritePaths=${outside} to [Service] and apply; or leave the link out with BackupExclude=${name}/${relative}`,
+        hint: `to save it, ${remedy} and apply; or leave the link out with BackupExclude=${name}/${relative}`,
       })
     }
   }

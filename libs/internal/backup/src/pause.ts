@@ -40,6 +40,10 @@ async function readStates({ set, job, units, signal }: DataContext): Promise<rea
   return services.length === 0 ? [] : units.states(services, signal)
 }
 
+/** Whether no writer of the set runs. */
+export const areWritersDown = async (context: DataContext): Promise<boolean> =>
+  unitsToRestart(context.set, await readStates(context)).length === 0
+
 const startWaitMs = 3_600_000
 
 /**
@@ -142,7 +146,10 @@ function announcePause(context: DataContext): void {
   writeJson(running, Object.assign({}, readJson(running), { hasPauseBegun: true }))
 }
 
-/** Stops the writers, calls `work`, and lets them start again. Returns `undefined` if a job or a start has come first. */
+/**
+ * Stops the writers, calls `work`, and lets them start again. Returns `undefined` if a job or a start has come first, and
+ * with `BackupMode=live`, which stops nothing, if a writer runs.
+ */
 export async function whilePaused<Value>(
   context: DataContext,
   readStarting: () => readonly string[],
@@ -172,11 +179,12 @@ export async function whilePaused<Value>(
     if (findObstacle(set, states, readStarting()) !== undefined) return undefined
     const units = unitsToRestart(set, states)
     if (units.length > 0) {
+      if (set.mode === 'live') return undefined
       context.say(`Stopping ${units.join(', ')} for at most ${set.pauseMs / 1000} s.`)
       announcePause(context)
       await context.units.restart(units, signal)
     }
-    const isDown = async (): Promise<boolean> => unitsToRestart(set, await readStates(paused)).length === 0
+    const isDown = (): Promise<boolean> => areWritersDown(paused)
     while (!(await isDown())) await clock.sleep(50, signal)
     const hasHeld = async (): Promise<boolean> => (await isDown().catch(() => false)) && !ended.signal.aborted
     return await work({ endsAtMs, pipe: gate.pipe, signal, hasHeld })

@@ -1,8 +1,10 @@
 import { once } from 'node:events'
-import { chmodSync, existsSync, rmSync, statSync, symlinkSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, renameSync, rmSync, statSync, symlinkSync } from 'node:fs'
 import type { BackupSet } from '@cluster/rollout'
 import { createWorld } from '@cluster/testing/support/backup-world'
-import { assert, expect, it } from 'vitest'
+import { assert, expect, it, onTestFinished, vi } from 'vitest'
+
+vi.mock('node:fs', { spy: true })
 
 const copy = '/var/lib/db/.fleet-copy'
 const state = (name: string, excludes: string[] = []) => ({ place: { kind: 'state', name }, excludes }) as const
@@ -79,9 +81,41 @@ it('a copy that lacks data of its place fails the backup, unless that data is ex
   expect((await home.backup()).failure).toBeUndefined()
 })
 
-it('the command waits until the unit is ready, and a unit that is stopped fails the backup', async () => {
+it('a copy that has only the directories of its place fails the backup', async () => {
+  const { home } = createDatabase({ '/var/lib/pg/15/rows': 'rows' }, { places: [state('pg')] })
+  home.units.programs.set('dump', () => {
+    home.write({ '/var/lib/pg/.fleet-copy/15/': '' })
+    return 0
+  })
+  expect((await home.backup()).failure?.text).toContain('has only empty directories')
+})
+
+it('the command waits until the unit is ready', async () => {
   const { home } = createDatabase()
   expect((await home.backup({ starting: ['db.service'] })).failure?.kind).toBe('not-ready')
+  expect(home.units.events).toEqual([])
+})
+
+it('the files of a stopped unit are saved as they are, and it stays stopped', async () => {
+  const { home, other } = createDatabase({ '/var/lib/db/a.db': 'at rest' })
+  home.units.set('db.service', { activeState: 'inactive' })
+  expect((await home.backup()).failure).toBeUndefined()
+  await other.restore()
+  expect([other.read('/var/lib/db'), home.units.events]).toEqual([{ 'a.db': 'at rest', 'a.db-wal': 'log' }, []])
+})
+
+it('a stopped unit that is started during the backup is not stopped again, and makes its copy', async () => {
+  const { home, other, repository } = createDatabase()
+  home.units.set('db.service', { activeState: 'inactive' })
+  repository.before = (operation) => operation === 'save' && home.units.set('db.service', { activeState: 'active' })
+  expect((await home.backup()).failure).toBeUndefined()
+  await other.restore()
+  expect([other.read('/var/lib/db'), home.units.events]).toEqual([{ 'a.db': 'consistent' }, ['exec db.service']])
+})
+
+it('a stopped unit fails the backup while another one writes the data', async () => {
+  const units = ['db.service', 'web.service']
+  const { home } = createDatabase({}, { units, writers: units })
   home.units.set('db.service', { activeState: 'inactive' })
   expect((await home.backup()).failure?.hint).toContain('fleetctl start db.service')
   expect(home.units.events).toEqual([])
@@ -98,4 +132,17 @@ it('a link in place of the copy is neither saved nor followed', async () => {
   home.units.programs.set('dump', plantLink)
   expect((await home.backup()).failure?.text).toContain('so it is not followed')
   expect([repository.snapshots, home.read('/etc/private')]).toEqual([[], { 'a.db': 'key' }])
+})
+
+it("a directory of root's that the unit renames to the copy does not become the unit's", async () => {
+  const { home } = createDatabase({ '/var/lib/db/private/key': 'of root' })
+  const real = await vi.importActual<typeof import('node:fs')>('node:fs')
+  vi.mocked(mkdirSync).mockImplementation((path, options) => {
+    const made = real.mkdirSync(path, options)
+    if (String(path).endsWith('/.fleet-copy')) renameSync(home.path('/var/lib/db/private'), home.path(copy))
+    return made
+  })
+  onTestFinished(() => void vi.mocked(mkdirSync).mockReset())
+  expect((await home.backup()).failure?.text).toContain('.fleet-copy was replaced')
+  expect(home.units.events).toEqual([])
 })

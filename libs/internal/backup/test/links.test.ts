@@ -74,11 +74,27 @@ it.each([
   expect((await home.backup()).failure).toBeUndefined()
 })
 
-it.each([
-  ['leads to a place that is left out', setOf(`${plain}\nReadWritePaths=/var/fast`, 'BackupExclude=/var/fast')],
-  ['means a path of a container', setOf('ExecStart=/usr/bin/podman run -v /var/lib/db:/data db')],
-])('a link that %s is saved as a link', async (_, set) => {
-  const { home, link } = openHome(set)
+it('a link that leads to a place that is left out is saved as a link', async () => {
+  const { home, link } = openHome(setOf(`${plain}\nReadWritePaths=/var/fast`, 'BackupExclude=/var/fast'))
   link('/var/fast')
+  expect((await home.backup()).failure).toBeUndefined()
+})
+
+const container = (mounts: string) => setOf(`ExecStart=/usr/bin/podman run ${mounts} db`)
+
+it.each(['-v /var/lib/db:/data', '-v /var/lib/db:/data -v /var/lib/db/uploads:/uploads'])(
+  'a link out of a directory that only a container uses, with %s, fails the backup until its target is mounted',
+  async (mounts) => {
+    const [failing, mended] = [openHome(container(mounts)), openHome(container(`${mounts} -v /var/fast:/var/fast`))]
+    for (const { link } of [failing, mended]) link('/var/fast', 'uploads')
+    const hint = expect.stringContaining('mount /var/fast into the container')
+    expect((await failing.home.backup()).failure).toMatchObject({ kind: 'link-out', hint })
+    expect((await mended.home.backup()).failure).toBeUndefined()
+  },
+)
+
+it("a link in a volume of the engine means a container's path, and is saved as a link", async () => {
+  const { home } = openHome(container('-v db:/data'))
+  symlinkSync(home.path('/var/fast'), home.path(`${home.addVolume('db')}/uploads`))
   expect((await home.backup()).failure).toBeUndefined()
 })

@@ -1,5 +1,5 @@
-import { expect, it } from 'vitest'
 import { createWorld } from '@cluster/testing/support/backup-world'
+import { expect, it } from 'vitest'
 
 it('a survey fails only where a place is empty and the newest snapshot has files in it', async () => {
   const world = createWorld()

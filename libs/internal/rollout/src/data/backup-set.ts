@@ -35,7 +35,7 @@ const backedUpPlaceSchema = v.object({
   followed: v.optional(names),
   /** Only units that have yet to run may use it, such as the service of a timer. So it may be missing until it has had files. */
   isOptional: v.optional(v.literal(true)),
-  /** Only containers use it, so a symbolic link in it means one of their paths. */
+  /** Only containers use it, so a symbolic link in it may mean one of their paths. */
   isInContainer: v.optional(v.literal(true)),
   /** The command line with which a companion creates the volume, with its options. */
   create: v.optional(names),
