@@ -29,7 +29,7 @@ export type ApplicationEvent =
 export type ApplicationOutcome = {
   /**
    * `superseded`: a newer revision has taken over. `not-ready`: the units in `pending` did not get ready, or did not
-   * leave, within their `ReadyTimeoutSec=`, or have no live machine.
+   * leave, within their `ReadyTimeoutSec=`, have no live machine, or lack their data.
    * `not-stopped`: the units in `running` are removed, but still run.
    * `restore-failed`: the units of `backup` stay stopped until another restore succeeds.
    */
@@ -83,6 +83,7 @@ export function createRolloutCheck(goal: ApplicationGoal) {
   const seen = new Set(goal.kind === 'destroy' ? goal.units : planned.map(({ unit }) => unit))
   let before: ApplicationStatus | undefined
   let changedAtMs = 0
+  let refusedSinceMs = 0
   return {
     /**
      * `outcome` is absent while the leader is at work, and while a success waits for its warnings. A caller that cannot
@@ -107,7 +108,14 @@ export function createRolloutCheck(goal: ApplicationGoal) {
       if (events.some(isProgress) || isBusy(status) || instancesOf(status).some(isJobRunning)) changedAtMs = elapsedMs
       before = status
       const idleMs = elapsedMs - changedAtMs
-      const provisional = outcomeOf(goal, status, awaited, idleMs)
+      // The update waits for such an instance without a deadline, and only an operator can bring its data back.
+      const lacksData = ({ unit, revision, status: { reason } }: ApplicationInstance) =>
+        changed.has(unit) && revision === status?.wanted && reason?.kind === 'data-missing'
+      const pending = instancesOf(status).filter(lacksData)
+      if (pending.length === 0) refusedSinceMs = elapsedMs
+      const refusal =
+        elapsedMs - refusedSinceMs > briefWaitMs ? ({ kind: 'not-ready', status, pending } as const) : undefined
+      const provisional = outcomeOf(goal, status, awaited, idleMs) ?? refusal
       return { events, provisional, outcome: awaitsInspection(provisional, idleMs) ? undefined : provisional }
     },
     /** The units that the application has had and no longer has. The work is done only when they have stopped. */
