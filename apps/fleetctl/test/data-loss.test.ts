@@ -137,12 +137,13 @@ describe('a place that has had files', () => {
     expect(cluster.runsOn('db.service')).toEqual([])
   })
 
-  it.each([
+  it.each<[string, string, string?]>([
     ['with Sticky=no', serviceText('StateDirectory=spool', `Sticky=no\nMachineID=${second}`)],
     ['if BackupExclude= names it', `${database.replace('=shop', '=shop spool')}BackupExclude=state:spool\n`],
-  ])('may be empty %s', async (_, text) => {
-    const { disk, succeed } = await openShop({ 'db.service': text }, [place, 'state:spool'])
-    disk.delete('state:spool')
+    ['if a boot empties it', serviceText('', `CreateHostPath=/tmp/spool\nMachineID=${second}`), 'path:/tmp/spool'],
+  ])('may be empty %s', async (_, text, spool = 'state:spool') => {
+    const { disk, succeed } = await openShop({ 'db.service': text }, [place, spool])
+    disk.delete(spool)
     await succeed('restart db')
   })
 })
@@ -191,6 +192,97 @@ describe('data remove', () => {
       { path: '/var/lib/shop', usedBy: ['db.service'] },
     ])
     expect(disks()[1]).toEqual([place])
+  })
+
+  type MovedShop = Awaited<ReturnType<typeof openMovedShop>>
+
+  it.each<[string, (shop: MovedShop) => Promise<unknown>]>([
+    ['its home does not answer', ({ cluster }) => cluster.powerOff(2)],
+    [
+      'its data is missing',
+      ({ cluster, run }) => {
+        cluster.machine(2).systemd.disk.delete(place)
+        return run('restart db')
+      },
+    ],
+    [
+      'its data is being moved or restored',
+      ({ cluster, run }) => {
+        cluster.machine(2).backups.faults.set('install', 'hang')
+        return run('data restore --yes --timeout 5s db')
+      },
+    ],
+    [
+      'its restore has failed',
+      ({ cluster, run }) => {
+        cluster.machine(2).backups.faults.set('install', { kind: 'failed', text: 'the disk has failed' })
+        return run('data restore --yes db')
+      },
+    ],
+  ])('keeps all copies of a unit while %s, because one may be the only good one', async (reason, damage) => {
+    const shop = await openMovedShop()
+    const { cluster, run, disks } = shop
+    await damage(shop)
+    await advance(shop.world, 20_000)
+    const before = disks()
+    expect(await run('data remove --yes shop/')).toMatchObject({ exit: 1, output: expect.stringContaining(reason) })
+    // As after a preview from before the damage.
+    const copies = [{ data: place, path: '/var/lib/shop' }]
+    await cluster.wait(cluster.client.removeDataCopies({ machineId: second, copies }))
+    expect(disks()).toEqual(before)
+  })
+
+  it.each([
+    ['reads it', 'BindReadOnlyPaths=/var/lib/shop/uploads'],
+    ['names it in a variable', 'Environment=DATA=/var/lib/shop'],
+    [
+      'has data that only the machine can name',
+      `EnvironmentFile=/etc/shop\nExecStartPre=/usr/bin/podman run -v \${DATA}:/data localhost/db`,
+    ],
+  ])('keeps a former place of a unit that %s', async (_, lines) => {
+    const { world, disk, run, succeed } = await openShop({ 'db.service': unsaved })
+    world.files.set('shop/db.service', serviceText(lines, `MachineID=${second}`))
+    await succeed('apply --yes shop/')
+    await run('data remove --yes shop/')
+    expect([...disk.keys()]).toEqual([place])
+  })
+
+  it('keeps a place around the data that another application has left', async () => {
+    const inner = 'state:shop/blog'
+    const { world, disk, run, succeed } = await openShop({ 'db.service': unsaved })
+    await succeed('destroy --yes --have-backup-password shop/')
+    world.files.set('blog/blog.service', serviceText('StateDirectory=shop/blog', `MachineID=${second}`))
+    await succeed('apply --yes blog/')
+    disk.set(inner, 'posts')
+    await advance(world, 8000)
+    await succeed('destroy --yes blog/')
+    expect(await run('data remove --yes shop/')).toMatchObject({ exit: 1, output: expect.stringContaining('blog/') })
+    await succeed('data remove --yes blog/')
+    await succeed('data remove --yes shop/')
+    expect([...disk.keys()]).toEqual([])
+  })
+
+  it('is not blocked by a unit that mounts the whole machine', async () => {
+    const { world, succeed, disks } = await openMovedShop()
+    world.files.set('metrics/node.service', serviceText('', 'Global=true\nCreateHostPath=/var/lib'))
+    await succeed('apply --yes metrics/')
+    await succeed('data remove --yes db m2')
+    expect(disks()[1]).toEqual([])
+  })
+
+  it('holds back a move to the place that it deletes, and no unit with other data', async () => {
+    const { cluster, world, home, run, succeed, disk } = await openMovedShop()
+    home.backups.faults.set('remove', 'hang')
+    const copies = [{ data: place, path: '/var/lib/shop' }]
+    const removal = cluster.client.removeDataCopies({ machineId: second, copies })
+    await advance(world, 1000)
+    world.files.set('blog/blog.service', serviceText('StateDirectory=blog', `MachineID=${second}`))
+    await succeed('apply --yes --timeout 15s blog/')
+    await run('move --yes --with-data --timeout 20s db m2')
+    home.backups.faults.clear()
+    await cluster.wait(removal)
+    await advance(world, 30_000)
+    expect([cluster.runsOn('db.service'), disk.get(place)]).toEqual([[1], 'rows'])
   })
 
   it('names a copy on a machine that does not answer, and fails', async () => {

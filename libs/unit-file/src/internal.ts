@@ -45,6 +45,7 @@ export { expandFleetSpecifiers } from './fleet/fleet-specifiers.ts'
 export { matchGlob } from './fleet/go-glob.ts'
 export {
   findHostPaths,
+  findMentionedPaths,
   isHostPathCommand,
   renderHostPathCommand,
 } from './fleet/host-paths.ts'

@@ -3,7 +3,14 @@
  * the machine checks that before every start, also while fleetd is down. See docs/decisions/060-data-inventory.md.
  */
 import { createHash } from 'node:crypto'
-import { type DataPlace, dataKey, describeUnit, findHostPaths, type UnitOption } from '@cluster/unit-file/internal'
+import {
+  canHoldData,
+  type DataPlace,
+  dataKey,
+  describeUnit,
+  findHostPaths,
+  type UnitOption,
+} from '@cluster/unit-file/internal'
 
 /** A place that must have a file. `data` is its name, such as `state:shop`. */
 export type ExpectedData = { readonly data: string; readonly path: string }
@@ -31,7 +38,9 @@ export type DataGuard = {
 export function findGuardedPlaces(name: string, options: readonly UnitOption[]): readonly DataPlace[] {
   if (!name.endsWith('.service') || name.endsWith('@.service')) return []
   const { places, policy } = describeUnit({ name, options }).data
-  const hostPaths = findHostPaths(name, options).map((path): DataPlace => ({ kind: 'path', path }))
+  const hostPaths = findHostPaths(name, options)
+    .filter(canHoldData)
+    .map((path): DataPlace => ({ kind: 'path', path }))
   return [...new Map([...hostPaths, ...(policy.isBound ? places : [])].map((each) => [dataKey(each), each])).values()]
 }
 

@@ -34,7 +34,7 @@ export type FakeBackups = {
   /** The snapshots of all applications, oldest first. The machines of a cluster share it. */
   readonly repository: FakeSnapshot[]
   /** Makes an action on this machine fail, or never end, until its entry is deleted. `backup` is the service's run. */
-  readonly faults: Map<DataTask['action'] | 'backup', DataFailure | 'hang'>
+  readonly faults: Map<DataTask['action'] | 'backup' | 'remove', DataFailure | 'hang'>
   /** The users, groups and programs that this machine lacks, by name. */
   readonly lacking: Set<string>
   /** The orders that the agent has written, by service. */
@@ -205,7 +205,10 @@ export function createFakeBackups(
       if (results.get(job)?.invocation !== invocation && activeState === 'inactive' && !wasStopped) finishRun(job)
       return results.get(job)?.result
     },
-    runCopyTask: async (task) => runFakeCopyTask(disk, modifiedAtMs, task),
+    async runCopyTask(task, signal) {
+      while (task.remove.length > 0 && faults.get('remove') === 'hang') await clock.sleep(taskMs, signal)
+      return runFakeCopyTask(disk, modifiedAtMs, task)
+    },
     isPauseWanted: async (job) => wantedPauses.has(job),
     hasPauseBegun: async (job) => begunPauses.has(job),
     async run(_job, task, signal) {

@@ -17,6 +17,10 @@ export const findHostPaths = (unitName: string, options: readonly UnitOption[]):
     valueOr(expandSpecifiers(path, { ...placeholderSpecifierContext, unitName }), path),
   )
 
+/** Everything in a unit's values that looks like an absolute path. It may as well be a path inside a container. */
+export const findMentionedPaths = (options: readonly UnitOption[]): readonly string[] =>
+  options.flatMap(({ value }) => value.match(/(?<![\w/.}])\/[^\s:,;"']+/g) ?? [])
+
 /** Creates the missing ones among its arguments. The agent's guard has refused the start if one of them has had files. */
 const script = 'PATH=/usr/sbin:/usr/bin:/sbin:/bin; umask 022; for p; do [ -e "$p" ] || mkdir -pv "$p" || exit; done'
 

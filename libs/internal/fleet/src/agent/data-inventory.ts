@@ -13,6 +13,7 @@ import {
   type InventoryEntry,
   isTransferring,
 } from '@cluster/rollout'
+import { dataOverlaps } from '@cluster/scheduler/internal'
 import { type DataPlace, dataKey, dataName, describeUnit, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { findGuardedPlaces, hasEnded, pathOfPlace, type UnitManager } from '@cluster/unit-manager'
 import * as v from 'valibot'
@@ -77,8 +78,8 @@ export function createDataInventory(options: Options) {
   let entries: Map<string, InventoryEntry> | undefined
   /** The changes that the store does not have yet. They apply to its entries, because the API changes those too. */
   let changes: ((entries: Map<string, InventoryEntry>) => void)[] = []
-  /** The copies that are being deleted. A unit with data is loaded only afterwards. */
-  let removal: Promise<unknown> = Promise.resolve()
+  /** The deletions that run or wait. A unit whose data overlaps theirs is loaded only afterwards. */
+  const removals = new Set<RemovalQuery>()
   observed.onChange(({ resync, keys }) => {
     if (loaded.size > 0 && (resync || keys.some(({ kind }) => kind === 'backup'))) trigger.notify()
   })
@@ -254,12 +255,16 @@ export function createDataInventory(options: Options) {
     return result
   }
 
+  const isBeingDeleted = (uses: readonly { readonly place: DataPlace }[]): boolean =>
+    [...removals].some(({ data }) => data.some((each) => uses.some(({ place }) => dataOverlaps(each, dataKey(place)))))
+  const afterRemovals = () => enqueue('removal', async () => true)
+
   const guardedUnits: UnitManager = {
     ...units,
     async load(name, unit) {
       const [before, uses] = [loaded.get(name), usesOf(name, unit.text)]
-      if (uses.length > 0 && !(await withTimeLimit(clock, loadTimeoutMs, () => removal.then(() => true))))
-        throw new FleetError('fleet/stream', 'copies of data are being deleted on this machine')
+      if (isBeingDeleted(uses) && !(await withTimeLimit(clock, loadTimeoutMs, afterRemovals)))
+        throw new FleetError('fleet/stream', 'a copy of its data is being deleted on this machine')
       loaded.set(name, uses)
       try {
         await prepare(name)
@@ -285,6 +290,10 @@ export function createDataInventory(options: Options) {
     units: dataGuard === undefined ? units : guardedUnits,
     /** Call this when a unit has changed. */
     notify: trigger.notify,
+    /** Resolves when no deletion concerns the places of a set. Later ones keep the places of a transfer to this machine. */
+    async waitForRemovals({ places }: BackupSet): Promise<void> {
+      if (isBeingDeleted(places)) await afterRemovals()
+    },
     /** Call this when a snapshot is in the places of a set. They are expected as the snapshot has them, also if empty. */
     async noteRestore({ unit, application, places }: BackupSet, setAside: readonly string[], signal: AbortSignal) {
       if (dataGuard === undefined) return
@@ -306,9 +315,8 @@ export function createDataInventory(options: Options) {
       (await runCopyTask(query, [], signal)).result,
     /** Deletes those copies of these places that are at `paths`, and gives the ones that are left. Throws as `listCopies`. */
     removeCopies(query: RemovalQuery, signal: AbortSignal): Promise<CopyResult> {
-      const removing = removal.then(() => removeCopies(query, signal))
-      removal = removing.catch(() => undefined)
-      return removing
+      removals.add(query)
+      return enqueue('removal', () => removeCopies(query, signal)).finally(() => removals.delete(query))
     },
     run: async (signal: AbortSignal): Promise<void> =>
       dataGuard && (await runReconcileLoop({ trigger, round, onFailure: events.publishFailed, random }, signal)),

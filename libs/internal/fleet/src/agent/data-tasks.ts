@@ -134,6 +134,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     try {
       if (dataJobs === undefined) return failed('this fleetd cannot run restic', 'run its units with systemd')
       if (task.action !== 'compare') await installSecret(sha256, signal)
+      await context.inventory.waitForRemovals(task.set)
       const run = (limit: AbortSignal) => dataJobs.run(job, task, AbortSignal.any([signal, limit]))
       const answer = await (task.action === 'survey' ? withTimeLimit(clock, surveyMsMax, run) : run(signal))
       const result = v.parse(taskResultSchema, answer ?? { failure: silentRepository })

@@ -3,7 +3,7 @@
  * and the machine, which alone knows its links, mounts and running units, decides what is deleted.
  */
 import type { FleetDataCopy } from '@cluster/fleet-api'
-import { describeError, getOrCreate } from '@cluster/prelude'
+import { describeError, getOrCreate, isPathWithin } from '@cluster/prelude'
 import {
   type CopyTask,
   copyResultSchema,
@@ -21,6 +21,7 @@ import {
   dataName,
   describeUnit,
   findHostPaths,
+  findMentionedPaths,
   readOptionsOrEmpty,
   type UnitOption,
   withDefaultServiceSuffix,
@@ -28,6 +29,7 @@ import {
 import { pathOfPlace } from '@cluster/unit-manager'
 import { FleetError } from '../errors.ts'
 import { forEachLimited } from '../for-each-limited.ts'
+import { backupRecordOf } from '../registry/backup-records.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { withCompanions } from '../registry/data-copies.ts'
 import { swapDataRecord } from '../registry/key-client.ts'
@@ -36,6 +38,7 @@ import { placementFactsOf } from '../registry/view-constraints.ts'
 import { receiveReply, type StreamRequest } from '../streams/protocol.ts'
 import { withTimeLimit } from '../time-limit.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
+import { lacksDataOn } from './empty-start.ts'
 import { errorReply } from './reply.ts'
 
 /** For all machines together. */
@@ -73,14 +76,14 @@ export const listDataCopies: RouteHandler<'listDataCopies'> = async (context, { 
         typeof answer === 'string' ? entries.flatMap((entry) => unseenCopies(entry, inUse, answer)) : answer
       return toCopies(machine, entries, copies)
     })
+    .map((copy) => ({ ...copy, obstacle: copy.obstacle ?? findObstacle(view, copy, input.includesUsed) }))
     .filter(({ usedBy }) => input.includesUsed || usedBy.length === 0)
 }
 
 export const removeDataCopies: RouteHandler<'removeDataCopies'> = async (context, call) => {
   const { input, signal } = call
   const { machineId: machine } = input
-  const paths = input.copies.map(({ path }) => path)
-  call.noteChange(sanitizeLine(`data remove on ${machine}: ${paths.join(' ')}`))
+  call.noteChange(sanitizeLine(`data remove on ${machine}: ${input.copies.map(({ path }) => path).join(' ')}`))
   const view = await context.readView(1, signal)
   const entries = (view.records.dataInventory.get(machine)?.entries ?? []).filter(({ place }) =>
     input.copies.some(({ data }) => data === dataKey(place)),
@@ -88,13 +91,56 @@ export const removeDataCopies: RouteHandler<'removeDataCopies'> = async (context
   if (entries.length === 0) return []
   call.noteRequest('machine', machine, 'data remove')
   const inUse = (await findPlacesInUse(context, view, signal))(machine)
+  const obstacles = new Map(
+    entries.map(({ place, unit = '', application }) => {
+      const data = dataKey(place)
+      return [data, findObstacle(view, { machineId: machine, data, unit, application })]
+    }),
+  )
+  const paths = input.copies.flatMap(({ data, path }) => (obstacles.get(data) === undefined ? path : []))
   const request = { kind: 'remove-copies', data: entries.map(({ place }) => dataKey(place)), inUse, paths } as const
   // Without the caller's signal: the records must follow a deletion that has begun.
   const lasting = new AbortController().signal
   const left = await call.whileIdle(ask(context, view, machine, request, lasting).catch(textOf))
   if (typeof left === 'string') return errorReply(409, `the copies on ${machine} may still be there: ${left}`)
   await forgetCopies(context, machine, request.data, left, lasting)
-  return toCopies(machine, entries, left).filter(({ path }) => paths.includes(path))
+  return toCopies(machine, entries, left)
+    .filter(({ path }) => input.copies.some((asked) => asked.path === path))
+    .map((copy) => ({ ...copy, obstacle: copy.obstacle ?? obstacles.get(copy.data) }))
+}
+
+type CopyOwner = Pick<FleetDataCopy, 'machineId' | 'data' | 'unit' | 'application'>
+
+/**
+ * Why the cluster keeps a copy that its machine would delete.
+ * @param isGivenUp the units of the copy are about to be destroyed with all their data
+ */
+function findObstacle(view: ClusterView, copy: CopyOwner, isGivenUp = false): string | undefined {
+  const inner = view.records.dataInventory
+    .get(copy.machineId)
+    ?.entries.find(
+      ({ place, unit, application, hadFiles }) =>
+        hadFiles && unit !== undefined && application !== copy.application && isPathWithin(dataKey(place), copy.data),
+    )
+  if (inner !== undefined) return `it contains data of ${inner.application ? `${inner.application}/` : inner.unit}`
+  if (isGivenUp) return undefined
+  for (const { name, settings } of view.units.values()) {
+    const isSuccessor = view.records.owner.get(name) === copy.application && settings?.dataKeys?.includes(copy.data)
+    const doubt = name === copy.unit || (isSuccessor && !view.units.has(copy.unit)) ? findDoubt(view, name) : undefined
+    if (doubt !== undefined) return `it may be the only good copy of ${name}, because ${doubt}`
+  }
+  return undefined
+}
+
+/** Why nobody knows that the data which a unit uses is intact. */
+function findDoubt(view: ClusterView, name: string): string | undefined {
+  const home = view.records.home.get(name)
+  const transfer = backupRecordOf(view, name)?.record.transfer
+  if (transfer?.phase === 'failed' && transfer.keepsStopped) return 'its restore has failed'
+  if (isTransferring(transfer)) return 'its data is being moved or restored'
+  if (home === undefined) return undefined
+  if (!view.machines.has(home)) return 'its home does not answer'
+  return lacksDataOn(view, name, home) ? 'its data is missing' : undefined
 }
 
 const textOf = (error: unknown): string => describeError(error).join(': ')
@@ -180,6 +226,17 @@ async function findPlacesInUse({ registry }: ApiContext, view: ClusterView, sign
   const constraints = deriveConstraints(units, placementFactsOf(view))
   for (const { name, options, machine, requirements } of units.values()) {
     const places = placesOf(name, options)
+    // The text may need a place that is not its data: to read it, by a variable, or under a name that only the machine knows.
+    const { unnamed } = describeUnit({ name, options }).data
+    const mentioned = findMentionedPaths(options).map((path) => dataKey({ kind: 'path', path }))
+    const mayUse = ({ place, unit }: InventoryEntry): boolean =>
+      (unit === name && unnamed.length > 0) || mentioned.some((key) => isPathWithin(key, dataKey(place)))
+    const usedOn = (id: string) =>
+      records.dataInventory
+        .get(id)
+        ?.entries.filter(mayUse)
+        .map(({ place }) => place) ?? []
+    for (const id of states.get(name)?.keys() ?? []) if (view.machines.has(id)) add(id, name, usedOn(id))
     if (places.length === 0) continue
     const own = requirements.global ? [] : [machine, constraints.get(name)?.home?.machine].flatMap((id) => id ?? [])
     const destinations = withCompanions(view, name).flatMap((each) => {
