@@ -192,7 +192,7 @@ it('a move with data goes on without its command, can be canceled, and fails if 
       cluster.machine(index).systemd.crash('db.service', { kind: 'exited', status: 1 })
   }
   const crashing = await run('move --with-data --yes db m1')
-  expect(crashing).toMatchObject({ exit: 1, output: expect.stringContaining('with its data, but is not ready') })
+  expect(crashing).toMatchObject({ exit: 1, output: expect.stringContaining('its home is still m3') })
 })
 
 it('drain offers to move the data, and does that with --with-data', async () => {
@@ -230,6 +230,7 @@ it('drain offers to move the data, and does that with --with-data', async () => 
     db.service: move to m1: checking the new machine
     db.service: move to m1: the units are stopped; copying the last changes
     db.service: move to m1: the units are stopped; putting the data in place
+    db.service: move to m1: waiting until the units are ready
     "
   `)
   expect(served(shop)).toEqual([expect.stringMatching(/m[13]: rows 2/)])

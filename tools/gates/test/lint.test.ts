@@ -66,6 +66,7 @@ const layerViolations = [
   ['fleet-roles-keep-apart', 'libs/internal/fleet/src/agent/planted.ts', "export * from '../leader/context.ts'\n"],
   ['fleet-api-knows-no-loop', 'libs/internal/fleet/src/api/planted.ts', "export * from '../leader/leadership.ts'\n"],
   ['daemons-start-no-program', 'apps/fleetd/src/planted.ts', "export { spawn } from 'node:child_process'\n"],
+  ['backup-knows-only-its-ports', 'libs/internal/backup/src/planted.ts', "export * from './adapters/restic.ts'\n"],
   ['only-linux-net-knows-ffi', 'apps/fleetd/src/planted.ts', "export { load } from 'koffi'\n"],
   ['only-systemd-knows-d-bus', 'apps/fleetd/src/planted.ts', "export { systemBus } from 'dbus-next'\n"],
   ['only-http-knows-node-http', 'libs/internal/fleet-api/src/planted.ts', "export { request } from 'node:http'\n"],

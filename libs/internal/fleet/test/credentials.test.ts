@@ -109,7 +109,7 @@ it('the table of credentials has every kind, and every route that creates one', 
   const { paths } = JSON.parse((await cluster.ask('GET', '/fleet/v1/openapi.json')).text)
   const found = Object.entries<object>(paths)
     .filter(([, operations]) =>
-      /"\w*(token|code|password|key)":\{/i.test(JSON.stringify({ ...operations, get: undefined })),
+      /"(?!have)\w*(token|code|password|key)":\{/i.test(JSON.stringify({ ...operations, get: undefined })),
     )
     .map(([path]) => path.replace('/fleet/v1/', ''))
   expect(found).toContain('tokens')
