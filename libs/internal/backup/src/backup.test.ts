@@ -89,6 +89,7 @@ describe("restic's errors", () => {
       'unreachable',
       `Stat(<config/>) returned error, retrying after 2s: connection refused\n${opening('context canceled')}`,
     ],
+    ['damaged', 'ignoring error for /a: decrypting blob 1f failed: ciphertext verification failed'],
     ['wrong-password', 'Fatal: wrong password or no key found'],
     ['repository-full', 'Save(<data/1>) returned error, retrying after 1s: write /a: no space left on device\nsignal'],
     ['repository-full', 'Fatal: unable to save snapshot: Write: sftp: "Failure" (SSH_FX_FAILURE)'],

@@ -23,7 +23,15 @@ export type RepositoryAccess = {
   readonly set: Pick<BackupSet, 'application'>
   readonly environmentFile: string
   readonly hostName: string
+  /** Only the service of a backup has orders. The machine of any other task loses `environmentFile` when the task ends. */
+  readonly currentOrders?: unknown
 }
+
+/** The end of a remedy that runs restic by hand. */
+export const resticCommand = ({ hostName, environmentFile, currentOrders }: RepositoryAccess, words: string): string =>
+  currentOrders === undefined
+    ? `on ${hostName}, with the variables of restic.env: restic ${words}`
+    : `on ${hostName}: fleet-data restic ${environmentFile} ${words}`
 
 /** The command that replaces the secret with the repository and its password. */
 export const setSecretCommand = ({ set }: RepositoryAccess): string =>
@@ -66,8 +74,7 @@ const absent = /does not exist|no such file or directory|not ?found|\b404\b/i
 export function classifyResticError(lines: readonly string[], access: RepositoryAccess): DataFailure {
   const output = lines.join('\n').replace(/(:\/\/[^/:@\s]+:)[^@\s]+@/g, '$1***@')
   const said = summarize(output)
-  const restic = (words: string): string =>
-    `on ${access.hostName}: fleet-data restic ${access.environmentFile} ${words}`
+  const restic = (words: string): string => resticCommand(access, words)
   if (/wrong password or no key found/.test(output)) {
     const hint = `correct RESTIC_PASSWORD: ${setSecretCommand(access)}`
     return { kind: 'wrong-password', text: 'the password in restic.env does not open the repository', hint }
@@ -80,6 +87,8 @@ export function classifyResticError(lines: readonly string[], access: Repository
     const hint = `wait for that run; if it no longer exists, ${restic('unlock --remove-all')}`
     return { kind: 'locked', text: `another run of restic has locked the repository: ${said}`, hint }
   }
+  if (/ciphertext verification failed|hash does not match|not found in repository/.test(output))
+    return damaged(access, `the repository is damaged: ${said}`).failure
   const isAtOpening = /unable to open (?:config file|repo)|repository does not exist|create repository at/.test(output)
   // Only the first line counts: the others repeat the repository's address, which may contain any word.
   if (isAtOpening && absent.test(said) && !unreachable.test(said) && !/executable file not found/.test(said)) {
