@@ -120,6 +120,10 @@ it.each([false, true])(
     expect(served()).toEqual(['m3: rows 1'])
     expect(await troubles()).toMatchObject([{ code: 'diverged', about: 'db.service', formerHome: second }])
     expect(await run('status shop/')).toMatchObject({ exit: 1, output: expect.stringContaining('two copies') })
+    expect(await run('data remove --yes db')).toMatchObject({
+      exit: 1,
+      output: expect.stringContaining('name its machine'),
+    })
     await succeed(`${/fleetctl (move .*)/.exec((await run('status')).output)?.[1]} --yes`)
     await advance(world, 5000)
     expect([served(), await troubles()]).toEqual([['m2: rows 2'], []])

@@ -16,7 +16,17 @@ export const isRemovable = ({ usedBy, obstacle }: FleetDataCopy): boolean =>
 /** The unused copies of a unit, an application or a place, on one machine or on all. @throws FleetApiError */
 export async function findUnusedCopies({ fleet, signal }: OpsContext, of: string, machineId?: string) {
   const copies = await fleet.listDataCopies({ of }, signal)
-  return copies.filter((copy) => machineId === undefined || copy.machineId === machineId)
+  if (machineId !== undefined) return copies.filter((copy) => copy.machineId === machineId)
+  const { backups = [] } = await fleet.listHomes(signal)
+  const hasDiverged = ({ kind, application, machineId }: FleetDataCopy): boolean =>
+    kind === 'place' &&
+    backups.some(
+      (backup) =>
+        backup.application === application &&
+        backup.copies.some((each) => each.hasDiverged && each.machine === machineId),
+    )
+  const obstacle = 'it may have writes that the restored copy lacks; to delete it, name its machine'
+  return copies.map((copy) => (hasDiverged(copy) ? { ...copy, obstacle } : copy))
 }
 
 /** All copies of an application, as they will be once its units are destroyed. @throws FleetApiError */

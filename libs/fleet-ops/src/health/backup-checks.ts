@@ -105,6 +105,7 @@ export function divergenceProblems(
       },
       'each copy may have writes that the other lacks',
       `to go back to the copy on ${formerHome}, which deletes neither: ${leaveDataCommand(about, machine)}`,
+      `no backup has that copy's last writes until you then run: fleetctl data backup ${unit}`,
     )
     return { code: 'diverged' as const, about, formerHome, ...text }
   })
