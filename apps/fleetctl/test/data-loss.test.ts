@@ -1,6 +1,7 @@
 /** Units whose data is gone, and the deletion of data that no unit uses. */
 import { createFleetOps } from '@cluster/fleet-ops/internal'
 import { createLogNetwork } from '@cluster/testing/internal'
+import { createSessions } from '@cluster/testing/support/stream-cluster'
 import { describe, expect, it } from 'vitest'
 import { type BackupWorld, database, openBackupWorld, serviceText } from './backup-world.ts'
 import { advance, first, second, third } from './world.ts'
@@ -11,7 +12,11 @@ const unsaved = serviceText('Restart=always\nStateDirectory=shop')
 /** The application runs on m2, and each of `places` has had files there for a while. */
 async function openShop(files: Record<string, string> = {}, places = [place]) {
   const network = createLogNetwork(3, (index) => shop.cluster.machine(index))
-  const shop: BackupWorld = await openBackupWorld([0, 1, 2].map((index) => ({ ports: network.portsOf(index) })))
+  const { openSession } = createSessions()
+  const portsOf = (index: number, { streamPorts, ...ports } = network.portsOf(index) ?? {}) => ({
+    ports: { ...ports, streamPorts: streamPorts && { ...streamPorts, openSession } },
+  })
+  const shop: BackupWorld = await openBackupWorld([0, 1, 2].map((index) => portsOf(index)))
   const { world, cluster, succeed } = shop
   for (const [name, text] of Object.entries(files)) world.files.set(`shop/${name}`, text)
   for (const machineId of [first, third]) await cluster.client.cordon({ machineId, drain: false })
@@ -148,6 +153,29 @@ describe('a place that has had files', () => {
   })
 })
 
+describe('a command of "fleetctl run"', () => {
+  it.each(['move --yes --with-data db m3', 'data restore --yes db'])('fails %s until it has ended', async (line) => {
+    const [shop, stop] = [await openShop(), new AbortController()]
+    const request = { command: ['sleep'], isTask: true, onOutput: () => undefined }
+    shop.cluster.client.exec('db.service', request, stop.signal).catch(() => undefined)
+    await advance(shop.world, 1000)
+    expect(await shop.run(line)).toMatchObject({
+      exit: 1,
+      output: expect.stringContaining('"fleetctl run db.service"'),
+    })
+    stop.abort()
+    await advance(shop.world, 1000)
+    await shop.succeed(line)
+  })
+
+  it('is refused during a move', async () => {
+    const shop = await openShop()
+    shop.home.backups.faults.set('live', 'hang')
+    await shop.run('move --yes --with-data --timeout 5s db m3')
+    expect((await shop.run('run db cat')).output).toContain('is being moved or restored')
+  })
+})
+
 describe('data remove', () => {
   /** The database has moved from m2 to m3, and was restored there. */
   async function openMovedShop() {
@@ -245,6 +273,16 @@ describe('data remove', () => {
     await succeed('apply --yes shop/')
     await run('data remove --yes shop/')
     expect([...disk.keys()]).toEqual([place])
+  })
+
+  it('keeps the place to which a failing update goes back', async () => {
+    const { world, disk, run, succeed } = await openShop({ 'db.service': unsaved })
+    world.files.set('shop/db.service', unsaved.replace('=shop', '=shop2'))
+    await succeed('apply --yes shop/')
+    expect((await run('data remove --yes shop/')).output).toContain('may still be rolled back')
+    await advance(world, 310_000)
+    await succeed('data remove --yes shop/')
+    expect(disk.has(place)).toBe(false)
   })
 
   it('keeps a place around the data that another application has left', async () => {

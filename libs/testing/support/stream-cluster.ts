@@ -24,7 +24,7 @@ type StreamPorts = NonNullable<FleetOptions['streamPorts']>
  * Fake commands. Each reports its signals and sizes on stderr. `cat` copies its input to stdout and exits with 3, and any
  * other never reads. A signal ends it with 130.
  */
-function createSessions() {
+export function createSessions() {
   const running = new Set<UnitSessionRequest>()
   const openSession: StreamPorts['openSession'] = async (request, signal) => {
     const output = createChannel<{ stream: 'stdout' | 'stderr'; bytes: Uint8Array }>()

@@ -48,14 +48,14 @@ export async function runBackup(given: Omit<DataContext, 'set'>): Promise<Backup
   try {
     const orders = await waitForOrders(given)
     // The agent deletes the orders when it learns that the set has left.
-    const readConfirmedAtMs = () => (readOrders(given) ?? orders).confirmedAtMs
-    const context = { ...given, set: orders.set, readConfirmedAtMs }
+    const currentOrders = () => readOrders(given) ?? orders
+    const context = { ...given, set: orders.set, currentOrders }
     const earlier = await openRepository(context, orders)
     const repository = await locateRepository(context)
     const { snapshot, partial, skipped } = await save(context, earlier, wantPause)
     say(`Saved snapshot ${snapshot.id.slice(0, 8)}, of ${snapshot.bytes} bytes.`)
     // The new snapshot counts for its day, as it does in the next run's listing.
-    const tags = [...tagsOf(context.set, 'stopped', readConfirmedAtMs())]
+    const tags = [...tagsOf(context.set, 'stopped', currentOrders().confirmedAtMs)]
     const own: StoredSnapshot = { id: snapshot.id, time: localTime(snapshot.atMs), paths: [], tags }
     const expired = expiredSnapshots([own, ...earlier], context.set.keep, clock.nowMs())
     const kept = earlier.filter((each) => isComplete(each) && !expired.includes(each)).map(toSnapshot)
@@ -164,7 +164,7 @@ const saveStopped = (
     const snapshot = await savePass(paused, places, { kind: 'stopped', parent: partial.id, pause })
     // restic ends before the time limit, but an operator can stop the gate or start a unit past it.
     if (context.clock.monotonicMs() < pause.endsAtMs && !(await pause.hasHeld()) && !context.signal.aborted) {
-      const text = 'a unit was started during the pause'
+      const text = 'a unit, or a command of "fleetctl run", was started during the pause'
       throw new RejectedSnapshotError({ ...pauseLimit(context).failure, text, hint: undefined }, snapshot.id)
     }
     return snapshot

@@ -40,6 +40,14 @@ async function readStates({ set, job, units, signal }: DataContext): Promise<rea
   return services.length === 0 ? [] : units.states(services, signal)
 }
 
+const oneOffTasksOf = (context: DataContext) => context.currentOrders?.().oneOffTasks
+
+/** A command of `fleetctl run` is waited for like a job. */
+function findOneOffTask(context: DataContext): Obstacle | undefined {
+  const unit = oneOffTasksOf(context)?.runningFor
+  return unit === undefined ? undefined : { kind: 'job', unit: `"fleetctl run ${unit}"` }
+}
+
 /** Whether no writer of the set runs. */
 export const areWritersDown = async (context: DataContext): Promise<boolean> =>
   unitsToRestart(context.set, await readStates(context)).length === 0
@@ -92,7 +100,7 @@ async function waitForNoObstacle(context: DataContext, look: () => Promise<Obsta
   let last: (Obstacle & { readonly sinceMs: number }) | undefined
   const beganMs = clock.monotonicMs()
   for (;;) {
-    const obstacle = await look()
+    const obstacle = findOneOffTask(context) ?? (await look())
     if (obstacle === undefined) return
     const { kind, unit } = obstacle
     giveUpAfterADay(context, beganMs, unit)
@@ -176,7 +184,8 @@ export async function whilePaused<Value>(
   try {
     await gate.waitUntilHolding(signal)
     const states = await readStates(paused)
-    if (findObstacle(set, states, readStarting()) !== undefined) return undefined
+    const taskCount = oneOffTasksOf(context)?.startCount
+    if ((findOneOffTask(context) ?? findObstacle(set, states, readStarting())) !== undefined) return undefined
     const units = unitsToRestart(set, states)
     if (units.length > 0) {
       if (set.mode === 'live') return undefined
@@ -186,7 +195,8 @@ export async function whilePaused<Value>(
     }
     const isDown = (): Promise<boolean> => areWritersDown(paused)
     while (!(await isDown())) await clock.sleep(50, signal)
-    const hasHeld = async (): Promise<boolean> => (await isDown().catch(() => false)) && !ended.signal.aborted
+    const hasHeld = async (): Promise<boolean> =>
+      (await isDown().catch(() => false)) && !ended.signal.aborted && oneOffTasksOf(context)?.startCount === taskCount
     return await work({ endsAtMs, pipe: gate.pipe, signal, hasHeld })
   } catch (error) {
     throw error instanceof DataFailureError || !signal.aborted ? error : signal.reason

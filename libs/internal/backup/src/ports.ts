@@ -1,7 +1,7 @@
 /** What `fleet-data` needs of the outside world. `adapters/` has the real implementations, and libs/testing/support/backup the fakes. */
 import type { Stream } from 'node:stream'
 import type { Clock } from '@cluster/prelude'
-import type { BackupSet } from '@cluster/rollout'
+import type { BackupOrders, BackupSet } from '@cluster/rollout'
 import type { DataPlace } from '@cluster/unit-file/internal'
 import type { RepositoryAccess } from './failure.ts'
 import type { StoredSnapshot } from './snapshots.ts'
@@ -30,8 +30,8 @@ export type DataContext = DataPorts &
   RepositoryCall & {
     readonly job: string
     readonly set: BackupSet
-    /** Gives `confirmedAtMs` of the present orders. Absent in a transfer. */
-    readonly readConfirmedAtMs?: () => number | undefined
+    /** Gives the present orders. Absent in a transfer. */
+    readonly currentOrders?: () => BackupOrders
   }
 
 /** The snapshots of one application. Each call throws a `DataFailureError`, or the reason of its signal. */

@@ -3,7 +3,7 @@ import { basename, dirname, join } from 'node:path'
 import { isPathWithin } from '@cluster/prelude'
 import type { Snapshot } from '@cluster/rollout'
 import { runOrThrow } from './adapters/command.ts'
-import { DataFailureError } from './failure.ts'
+import { DataFailureError, resticCommand } from './failure.ts'
 import { refuseLinksOut } from './links.ts'
 import { excludeHint, findPlaces, hasFiles, type KnownVolumes, type LocalPlace } from './places.ts'
 import type { DataContext, PauseLimit } from './ports.ts'
@@ -119,7 +119,7 @@ export async function savePass(context: DataContext, places: readonly LocalPlace
   const excludes = places.flatMap(({ snapshotPath, excludes }) =>
     [...excludes.map(literalPattern), ...restoreEntryPatterns].map((each) => `${literalPattern(snapshotPath)}/${each}`),
   )
-  const tags = tagsOf(set, kind, context.readConfirmedAtMs?.())
+  const tags = tagsOf(set, kind, context.currentOrders?.().confirmedAtMs)
   const atMs = Math.floor(clock.nowMs())
   const saved = await withOpened(pathsOf(places), openPlace, (pinned) =>
     context.repository.save(context, { sources: sourcesOf(pinned), excludes, tags, parent, pause }),
@@ -169,7 +169,7 @@ export async function withoutRejected<Value>(context: DataContext, pass: () => P
     )
       throw error
     const text = `${error.failure.text}; the incomplete snapshot ${error.id.slice(0, 8)} is still in the repository`
-    const hint = `on ${context.hostName}: fleet-data restic ${context.environmentFile} forget ${error.id.slice(0, 8)}`
+    const hint = resticCommand(context, `forget ${error.id.slice(0, 8)}`)
     throw new DataFailureError({ ...error.failure, text, hint })
   }
 }

@@ -37,6 +37,30 @@ it('a backup waits for a first start that is still queued', async () => {
   expect(home.units.events).toEqual(['stop db.service', 'start db.service'])
 })
 
+it('a backup waits for a command of "fleetctl run", although its unit is stopped', async () => {
+  const { machine } = createWorld()
+  const [home, other] = [machine('node1', { '/var/lib/db/rows': 'torn' }), machine('node2')]
+  home.units.set('db.service', { activeState: 'inactive' })
+  const say = (line: string): void => {
+    if (line !== 'Waiting until "fleetctl run db.service" has ended.') return
+    home.write({ '/var/lib/db/rows': 'upgraded' })
+    void home.order({ oneOffTasks: { startCount: 1 } })
+  }
+  await home.backup({ oneOffTasks: { runningFor: 'db.service', startCount: 1 } }, { say })
+  await other.restore()
+  expect(other.read('/var/lib/db')).toEqual({ rows: 'upgraded' })
+})
+
+it('a command of "fleetctl run" during the pause leaves no snapshot', async () => {
+  const { machine, repository } = createWorld()
+  const home = machine('node1', { '/var/lib/db/rows': 'rows' })
+  repository.before = () =>
+    home.units.get('db.service').activeState === 'inactive' && home.order({ oneOffTasks: { startCount: 1 } })
+  const { failure } = await home.backup({ oneOffTasks: { startCount: 0 } })
+  expect(failure?.text).toContain('was started during the pause')
+  expect(repository.snapshots.filter(({ tags }) => tags.includes('complete'))).toEqual([])
+})
+
 it('a move brings a volume with what was written after the first pass', async () => {
   const place = { kind: 'volume', name: 'pages', engine: 'docker', client: 'docker' } as const
   const { machine, repository } = createWorld({ places: [{ place, excludes: [] }] })

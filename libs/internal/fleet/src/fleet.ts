@@ -17,6 +17,7 @@ import type { DataJobs } from './agent/data-jobs-port.ts'
 import type { FileSetStorage } from './agent/file-sets.ts'
 import { createFleetLockHandler } from './agent/fleet-lock.ts'
 import { withMaskedFailures, withMaskedMessages } from './agent/masked-ports.ts'
+import { createOneOffTasks } from './agent/one-off-tasks.ts'
 import { createGrantOpener } from './agent/open-grant.ts'
 import { createRegistration } from './agent/registration.ts'
 import { createSystemdStateCache } from './agent/runtime-cache.ts'
@@ -199,11 +200,14 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const readLog = options.readLog && withMaskedMessages(options.readLog, base.secretSets)
   const { streamPorts, memberDialer: dialer } = options
   const inventory = createDataInventory(base)
-  const serve = streamPorts && createStreamServer({ ...streamPorts, inventory }, base.secretSets, base.clock)
+  const oneOffTasks = createOneOffTasks(base.observed)
+  const served = streamPorts && { ...streamPorts, inventory, openSession: oneOffTasks.track(streamPorts.openSession) }
+  const serve = served && createStreamServer(served, base.secretSets, base.clock)
   const streams = createStreamHub({ machine: machine.id, serveHere: serve, clock: base.clock })
   const context = {
     ...base,
     inventory,
+    oneOffTasks,
     logs: readLog && createRemoteLogs(base, readLog),
     streams,
     probeMachines: createPathProber(streams, base.clock),

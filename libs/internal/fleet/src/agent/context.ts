@@ -8,6 +8,7 @@ import type { DataInventoryKeeper } from './data-inventory.ts'
 import type { DataJobs } from './data-jobs-port.ts'
 import type { MachineAndBootId } from './ended-runs.ts'
 import type { FileSetStorage } from './file-sets.ts'
+import type { OneOffTasks } from './one-off-tasks.ts'
 import type { Registration } from './registration.ts'
 import type { SystemdStateCache } from './runtime-cache.ts'
 import type { SecretSets } from './secret-sets.ts'
@@ -31,6 +32,7 @@ export type AgentContext = DaemonContext & {
   readonly largeFiles?: LargeFiles | undefined
   readonly dataJobs?: DataJobs | undefined
   readonly inventory: DataInventoryKeeper
+  readonly oneOffTasks: OneOffTasks
   readonly storeIdentity: StoreIdentity
   readonly secretSets: SecretSets
   readonly shutdown?: MachineShutdown | undefined

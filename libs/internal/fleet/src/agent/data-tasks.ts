@@ -94,6 +94,8 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     if (matters && records.backup.size + tracked.size > 0) trigger.notify()
   })
 
+  context.oneOffTasks.onChange(() => tracked.size > 0 && trigger.notify())
+
   const masked = async <Result extends DataTaskResult>(
     job: string,
     result: Result,
@@ -165,6 +167,10 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     if (stopped?.id === id && invocations.some((invocation) => !stopped.invocations.includes(invocation)))
       return { id, phase, result: failed('a unit was started on its machine during the move', 'run the command again') }
     if (!isOurs) return undefined
+    // No such task begins during a transfer, so only one from before can be in the way.
+    const { runningFor } = context.oneOffTasks.of(record.set.writers)
+    if (runningFor !== undefined)
+      return { id, phase, result: failed(`"fleetctl run ${runningFor}" is using the data`, 'wait until it has ended') }
     const needsStop = phaseMeanings[phase].mayRun === 'nowhere'
     if (state.task === undefined && (!needsStop || isDown)) {
       const task: Task = { id, phase, stop: new AbortController() }
@@ -234,6 +240,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       ...ordersOf(record, runtimes, readHealth, all),
       awaitsStep: (record.pausesInStep && !isAdmitted) || undefined,
       confirmedAtMs: state.confirmedAtMs,
+      oneOffTasks: context.oneOffTasks.of(record.set.writers),
     }
     const text = orders && JSON.stringify(orders)
     if (text !== state.orders) await dataJobs?.writeOrders(job, orders)

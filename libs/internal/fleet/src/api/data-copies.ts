@@ -10,6 +10,7 @@ import {
   groupOf,
   type InventoryEntry,
   isTransferring,
+  isWatched,
   revisionInstances,
   type StoredCopy,
   wantedRevision,
@@ -124,6 +125,11 @@ function findObstacle(view: ClusterView, copy: CopyOwner, isGivenUp = false): st
     )
   if (inner !== undefined) return `it contains data of ${inner.application ? `${inner.application}/` : inner.unit}`
   if (isGivenUp) return undefined
+  const application = view.records.application.get(copy.application ?? '')
+  const mayRollBack =
+    application !== undefined && (isWatched(application) || ['rolling', 'paused'].includes(application.state))
+  const isFormerPlace = view.units.has(copy.unit) && !view.units.get(copy.unit)?.settings?.dataKeys?.includes(copy.data)
+  if (mayRollBack && isFormerPlace) return `the update of ${copy.application}/ may still be rolled back`
   for (const { name, settings } of view.units.values()) {
     const isSuccessor = view.records.owner.get(name) === copy.application && settings?.dataKeys?.includes(copy.data)
     const doubt = name === copy.unit || (isSuccessor && !view.units.has(copy.unit)) ? findDoubt(view, name) : undefined

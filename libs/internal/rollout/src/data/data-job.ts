@@ -116,6 +116,8 @@ export type BackupOrders = {
   readonly createAfterMs?: number | undefined
   /** The writers that run, and do not pass their health check. They may be replaying a log. */
   readonly starting: readonly string[]
+  /** The commands of `fleetctl run` for the writers: a unit that has one now, and how many have begun so far. */
+  readonly oneOffTasks?: { readonly runningFor?: string | undefined; readonly startCount: number } | undefined
   /** The run must not stop the units yet: it asks for a step, and waits until this field is gone. */
   readonly awaitsStep?: true | undefined
   /** When the agent last knew that this machine is the set's home, in milliseconds since the Unix epoch. */
