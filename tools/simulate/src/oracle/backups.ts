@@ -124,7 +124,8 @@ export async function checkTransfersEnd(observation: Observation, repairedMs: nu
       const last = processes.findLast((each) => each.unit === name && each.machine === home?.name)
       const isLaunched = files.some((each) => each.unit === name && each.targetState === 'launched')
       const isDown = last?.stopMs !== undefined && nowMs() - (last.endMs ?? Infinity) > detectionMs
-      if (isLaunched && isDown && isConnected(observation, home) && home?.systemd.runtimeOf(name)?.wasStopped)
+      const { wasStopped, missingData } = home?.systemd.runtimeOf(name) ?? {}
+      if (isLaunched && isDown && isConnected(observation, home) && wasStopped && missingData === undefined)
         report('settling', 'stays-stopped', `${name} is still stopped, although its ${kind} is ${phase}`)
     }
   }

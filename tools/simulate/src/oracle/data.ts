@@ -114,13 +114,13 @@ const isAway = (observation: Observation, machine: string): boolean => {
 const returnMs = 1000
 
 /** Whether systemd restarts a process that has crashed, on a machine that has only just returned. */
-function isRestartOnReturn(observation: Observation, process: Process): boolean {
+export function isRestartOnReturn(observation: Observation, process: Process): boolean {
   const { unit, machine, startMs } = process
   const { unreachableMs = Number.NEGATIVE_INFINITY } = findMachine(observation, machine) ?? {}
   const before = observation.processes.findLast(
     (each) => each !== process && each.unit === unit && each.machine === machine,
   )
-  const crashedMs = before?.status !== undefined && before.stopMs === undefined ? before.endMs : undefined
+  const crashedMs = before?.stopMs === undefined ? before?.endMs : undefined
   return crashedMs !== undefined && startMs - Math.min(unreachableMs, crashedMs) <= returnMs
 }
 

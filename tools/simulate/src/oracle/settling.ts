@@ -178,7 +178,10 @@ export async function typeRemedies(operator: Operator): Promise<readonly Cluster
         'correct',
       )
       // On an external store, machines have no links, and the operator cannot type on another machine.
-      if (/ on m\d .*run the command there/.test(output ?? '') && treated.at(-1) === trouble) treated.pop()
+      const isElsewhere = / on m\d .*run the command there/.test(output ?? '')
+      // The remedy of the home's own problem has to come first.
+      const isPostponed = output?.includes('may be the only good copy')
+      if ((isElsewhere || isPostponed) && treated.at(-1) === trouble) treated.pop()
       if (exit === 2) operator.report('settling', 'remedy-is-no-command', trouble.next)
     }
   }

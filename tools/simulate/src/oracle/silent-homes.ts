@@ -1,4 +1,5 @@
 /** Checks that a silent machine is not taken for one that is down. A part of the promise `data`. */
+import { isRestartOnReturn } from './data.ts'
 import {
   type Command,
   commandsSince,
@@ -25,7 +26,7 @@ const requestsSince = (observation: Observation, { unit, startMs }: Process): re
 export function checkOldInstance(observation: Observation, process: Process): void {
   const old = observation.processes.find((each) => areTwins(each, process) && each.endMs === undefined)
   const machine = findMachine(observation, old?.machine)
-  if (old === undefined || machine === undefined) return
+  if (old === undefined || machine === undefined || isRestartOnReturn(observation, process)) return
   const requests = requestsSince(observation, old)
   const isExcused = ({ name, argv, startMs }: Command): boolean =>
     argv.includes('--force') ||
