@@ -1,9 +1,11 @@
 /** The ports of a real machine. */
+
 import { lookup } from 'node:dns/promises'
 import { readFileSync, statfsSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { trustedClient } from '@cluster/unit-manager'
 import * as v from 'valibot'
+import { failureOf } from '../failure.ts'
 import type { DataPorts, Host, Volumes } from '../ports.ts'
 import { parseMounts, storageOfVolume, volumeInspectionSchema } from '../storage.ts'
 import { runCommand, runOrThrow } from './command.ts'
@@ -23,7 +25,12 @@ const volumes: Volumes = {
     throw new Error(`${engine} cannot inspect the volume ${name}: ${isStalled ? 'it does not answer' : errors.at(-1)}`)
   },
   async remove({ client, name }, signal) {
-    await runOrThrow([clientOf(client), 'volume', 'rm', '--', name], signal)
+    await runOrThrow([clientOf(client), 'volume', 'rm', '--', name], signal).catch((error: unknown) => {
+      // A power cut leaves the container of a unit behind. It may as well be someone else's, so it is not removed here.
+      const { text } = failureOf(error)
+      if (!/is being used by|volume is in use/.test(text)) throw error
+      throw new Error(`${text}; if they have ended, remove them there with "${client} rm"`)
+    })
   },
   async create(volume, command, signal) {
     const [client = '', ...words] = command ?? [volume.client, 'volume', 'create', volume.name]
