@@ -396,7 +396,7 @@ describe('a new application', () => {
     const { run, succeed, served, world, home } = await openWithSnapshots()
     const count = home.backups.repository.length
     const applied = await run('apply --yes shop/')
-    expect(applied).toMatchObject({ exit: 1, output: expect.stringMatching(/would start empty.*apply --restore/s) })
+    expect(applied).toMatchObject({ exit: 1, output: expect.stringMatching(/may lack its data.*apply --restore/s) })
     expect((await run('apply --yes shop/')).exit).toBe(1)
     await advance(world, 30_000)
     expect([served(), home.backups.repository.length]).toEqual([[], count])
@@ -404,6 +404,18 @@ describe('a new application', () => {
     await advance(world, 10_000)
     expect(served()).toEqual(data)
     await succeed('status')
+  })
+
+  it('does not start on a copy that an earlier cluster has left, also after destroy and apply', async () => {
+    const { cluster, run, succeed, served, world } = await openWithSnapshots()
+    for (const { systemd } of cluster.machines) systemd.disk.set(place, 'stale rows')
+    expect([(await run('apply --yes shop/')).exit, served()]).toEqual([1, []])
+    await advance(world, 10_000)
+    await succeed('destroy --yes --have-backup-password shop/')
+    await succeed('secret set --yes shop/restic.env', 'RESTIC_REPOSITORY=/mnt/backup\nRESTIC_PASSWORD=sesame-sesame\n')
+    expect([(await run('apply --yes shop/')).exit, served()]).toEqual([1, []])
+    await succeed('apply --yes --restore shop/')
+    expect(served()).toEqual(['rows'])
   })
 
   it('waits for a minute for a repository that does not answer, and starts at the next apply', async () => {

@@ -46,7 +46,7 @@ it('apply makes the first backup, and data list shows all data, with or without 
                        the backup leaves out state:media
 
     cache.service on m2: ready with revision 1
-    db.service on m2: waits, so that it does not start empty: its repository is being searched for earlier backups
+    db.service on m2: waits, so that it does not start without its data: its repository is being searched for earlier backups
     db.service on m2: ready with revision 1
     shop: revision 1 is done; 4 of 4 ready; watched until it has stayed up for five minutes
     db.service is backed up: snapshot 00000001 (6B)

@@ -147,13 +147,16 @@ export const describeTransfer = ({ kind, to, phase, failure, isSurvey }: DataTra
 
 /** Why the new units of a set do not start, and the ways on: the usual one first, and last the one that gives data up. */
 export function describeFailedSurvey({ unit, application }: FleetBackup, { to, failure }: DataTransfer) {
-  const startEmpty = { text: 'to start it empty', command: command('move', shellQuoted(unit), to, '--leave-data') }
+  const startEmpty = {
+    text: 'to start it with what that machine has',
+    command: command('move', shellQuoted(unit), to, '--leave-data'),
+  }
   if (failure?.kind === 'has-snapshots') {
     const restore = {
-      text: `to start it with that data, apply ${application} again with "apply --restore", or`,
+      text: `to start it with that backup, apply ${application} again with "apply --restore", or`,
       command: restoreCommand(unit),
     }
-    return { summary: `would start empty, and stays stopped: ${failure.text}`, next: restore, startEmpty }
+    return { summary: `stays stopped, because it may lack its data: ${failure.text}`, next: restore, startEmpty }
   }
   const summary = `stays stopped until it is known whether its repository has backups of it: ${failure?.text}`
   const next = { text: `${failure?.hint ?? 'mend the cause'}; then apply ${application} again`, command: undefined }

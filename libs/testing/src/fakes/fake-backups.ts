@@ -123,8 +123,8 @@ export function createFakeBackups(
     const { action, set } = task
     if (task.action === 'survey') {
       const newest = snapshotsOf(set).find(({ isComplete }) => isComplete)
-      const lacking = namesOf(set).find((name) => !disk.get(name) && newest?.places.get(name))
-      return lacking ? { failure: { kind: 'has-snapshots', text: `the repository has a backup of ${lacking}` } } : {}
+      const saved = namesOf(set).find((name) => newest?.places.get(name))
+      return saved ? { failure: { kind: 'has-snapshots', text: `the repository has a backup of ${saved}` } } : {}
     }
     if (task.action === 'open') return open(task, task.snapshot)
     const fingerprint = (): string => JSON.stringify(namesOf(set).map((name) => disk.get(name)))

@@ -27,7 +27,7 @@ export function transferPauseOf(view: ClusterView, unit: string, machine: string
     const { text = 'its repository is being searched for earlier backups' } = transfer.failure ?? {}
     return {
       kind: 'paused',
-      text: `waits, so that it does not start empty: ${text}`,
+      text: `waits, so that it does not start without its data: ${text}`,
       about: set.unit,
       hint: 'see: fleetctl status',
     }

@@ -283,9 +283,11 @@ function hasKnownData(view: ClusterView, after: ClusterView, set: BackupSet): bo
   const home = deriveConstraints(after.units, placementFactsOf(after)).get(set.unit)?.home?.machine
   const keys = set.places.map(({ place }) => dataKey(place))
   const { entries = [] } = view.records.dataInventory.get(home ?? '') ?? {}
+  // The inventory also has files that a unit has only found there, while a survey kept it from starting.
+  const hasRun = view.records.unitData.get(set.unit)?.firstStart === undefined
   return (
     [...view.units.values()].some(isPredecessor) ||
-    entries.some(({ place, hadFiles }) => hadFiles && keys.includes(dataKey(place)))
+    (hasRun && entries.some(({ place, hadFiles }) => hadFiles && keys.includes(dataKey(place))))
   )
 }
 

@@ -149,7 +149,7 @@ export type DataTask = {
   { readonly action: 'live' }
   /** Opens the repository, and fails with `no-snapshot` if it lacks `snapshot`. It changes nothing, and belongs to no transfer. */
   | { readonly action: 'open'; readonly snapshot?: Snapshot | undefined }
-  /** Fails with `has-snapshots` if a place is empty here, and is not in the newest snapshot. It changes nothing. */
+  /** Fails with `has-snapshots` if the newest snapshot has files of a place. It changes nothing. */
   | { readonly action: 'survey' }
   /** Finds out whether this machine could restore the snapshot. It changes no data. */
   | { readonly action: 'check'; readonly snapshot: Snapshot }
