@@ -111,6 +111,14 @@ export function createFakeBackups(
     return isFound ? { snapshot } : { failure: { kind: 'no-snapshot', text: 'the repository has no such snapshot' } }
   }
 
+  function refuseEmptied(set: BackupSet): DataFailure | undefined {
+    const previous = snapshotsOf(set).find(({ isComplete }) => isComplete)
+    const emptied = namesOf(set).find((name) => !disk.get(name) && previous?.places.get(name))
+    return emptied === undefined
+      ? undefined
+      : { kind: 'place-empty', text: `${emptied} had files at the last backup, and has none now` }
+  }
+
   function save(set: BackupSet, isComplete: boolean, source: string): Snapshot {
     const places = new Map(namesOf(set).map((name) => [name, disk.get(name) ?? '']))
     const id = (repository.length + 1).toString(16).padStart(8, '0').padEnd(64, 'f')
@@ -135,8 +143,10 @@ export function createFakeBackups(
     const missing = task.needs?.find(({ name }) => lacking.has(name))
     if (missing !== undefined)
       return { failure: { kind: 'cannot-run', text: `there is no ${missing.kind} ${missing.name}` } }
-    if (action === 'live' || action === 'final')
-      return { snapshot: save(set, action === 'final', task.environmentFile) }
+    if (action === 'live' || action === 'final') {
+      const failure = refuseEmptied(set)
+      return failure ? { failure } : { snapshot: save(set, action === 'final', task.environmentFile) }
+    }
     const wanted = task.action === 'stage' ? (task.wanted ?? '') : task.snapshot.id
     const found = snapshotsOf(set).find(
       ({ id, isComplete }) => id.startsWith(wanted) && (isComplete || action === 'check'),
@@ -175,13 +185,8 @@ export function createFakeBackups(
   function backUp(job: string, set: BackupSet, fault: DataFailure | 'hang' | undefined): BackupResult {
     const endedAtMs = Math.floor(clock.nowMs())
     if (typeof fault === 'object') return { endedAtMs, failure: fault }
-    const previous = snapshotsOf(set).find(({ isComplete }) => isComplete)
-    const emptied = namesOf(set).find((name) => !disk.get(name) && previous?.places.get(name))
-    if (emptied !== undefined)
-      return {
-        endedAtMs,
-        failure: { kind: 'place-empty', text: `${emptied} had files at the last backup, and has none now` },
-      }
+    const failure = refuseEmptied(set)
+    if (failure !== undefined) return { endedAtMs, failure }
     const snapshot = save(set, true, systemd.textOf(job) ?? '')
     return {
       endedAtMs,

@@ -105,7 +105,7 @@ function checkEmptyStart(observation: Observation, { unit, machine, data }: Proc
     observation.report('data', 'starts-empty', `${unit} starts on ${machine}, where ${data?.place} has lost its files`)
 }
 
-const isAway = (observation: Observation, machine: string): boolean => {
+export const isAway = (observation: Observation, machine: string): boolean => {
   const { outage, isCut } = findMachine(observation, machine) ?? {}
   return outage !== undefined || isCut === true
 }

@@ -179,8 +179,10 @@ export async function typeRemedies(operator: Operator): Promise<readonly Cluster
       )
       // On an external store, machines have no links, and the operator cannot type on another machine.
       const isElsewhere = / on m\d .*run the command there/.test(output ?? '')
-      // The remedy of the home's own problem has to come first.
-      const isPostponed = output?.includes('may be the only good copy')
+      // Another remedy has to come first: that of the home, or of an instance without its data that takes up the budget.
+      const waitsForBudget =
+        exit === 130 && line.startsWith('data backup') && (await readTroubles(operator)).some(hasLostData)
+      const isPostponed = waitsForBudget || output?.includes('may be the only good copy')
       if ((isElsewhere || isPostponed) && treated.at(-1) === trouble) treated.pop()
       if (exit === 2) operator.report('settling', 'remedy-is-no-command', trouble.next)
     }

@@ -1,5 +1,5 @@
 /** Checks that a silent machine is not taken for one that is down. A part of the promise `data`. */
-import { isRestartOnReturn } from './data.ts'
+import { isAway, isRestartOnReturn } from './data.ts'
 import {
   type Command,
   commandsSince,
@@ -26,7 +26,9 @@ const requestsSince = (observation: Observation, { unit, startMs }: Process): re
 export function checkOldInstance(observation: Observation, process: Process): void {
   const old = observation.processes.find((each) => areTwins(each, process) && each.endMs === undefined)
   const machine = findMachine(observation, old?.machine)
-  if (old === undefined || machine === undefined || isRestartOnReturn(observation, process)) return
+  if (old === undefined || machine === undefined) return
+  // It is the old instance itself that systemd starts again, on a machine that has yet to learn of the restore.
+  if (isAway(observation, process.machine) || isRestartOnReturn(observation, process)) return
   const requests = requestsSince(observation, old)
   const isExcused = ({ name, argv, startMs }: Command): boolean =>
     argv.includes('--force') ||
