@@ -126,9 +126,9 @@ describe('the first backup', () => {
       '/run/fleet-data/state/counter/private',
       '/run/fleet-data/volume/systemd-bound/file',
     ])
-    expect(JSON.parse(await restic('snapshots --json'))).toMatchObject([
-      { hostname: 'notes', tags: ['complete', expect.stringMatching(/^confirmed=\d+$/)] },
-    ])
+    const complete = { hostname: 'notes', tags: ['complete', expect.stringMatching(/^confirmed=\d+$/)] }
+    // That of the second apply, and that of `data backup`.
+    expect(JSON.parse(await restic('snapshots --json'))).toMatchObject([complete, complete])
   })
 })
 

@@ -12,6 +12,7 @@ import {
   findBackupFailure,
   findFailedRestore,
   findOnlyMachine,
+  restoreCommand,
   restoreCommandFor,
   restoreRetryText,
   verifyCommand,
@@ -169,13 +170,17 @@ export function backupProblem(
     findBackupFailure(backup) ?? (ended && { kind: 'failed' as const, text: ended.text, hint: ended.hint })
   if (failure !== undefined) {
     const reasons = [age, ...(failure.hint ? [failure.hint] : [])]
-    const text = subjectText(
-      'data-backup',
-      about,
-      `could not be backed up: ${failure.text}`,
-      { text: 'to try again', command: backupCommand(about) },
-      ...reasons,
-    )
+    const { latest, lastRun, transfer: last } = backup
+    const isRestored = last?.phase === 'done' && last.sinceMs >= (lastRun?.endedAtMs ?? 0)
+    const remedy =
+      failure.kind === 'place-empty' && latest !== undefined && !isRestored
+        ? {
+            text: 'see',
+            command: `fleetctl data list ${shellQuoted(about)}`,
+            lastResort: { text: 'if the files are lost', command: restoreCommand(about) },
+          }
+        : { text: 'to try again', command: backupCommand(about) }
+    const text = subjectText('data-backup', about, `could not be backed up: ${failure.text}`, remedy, ...reasons)
     return { code: 'backup-failed', about, failure, ...text }
   }
   const timer = job.replace(/service$/, 'timer')

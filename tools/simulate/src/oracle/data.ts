@@ -72,7 +72,7 @@ export function createDataCheck() {
     const isUntouched = writer.data === data && found === data.written
     const hasAllWrites = isUntouched || (writer.endMs !== undefined && found === writer.written)
     if (restore !== undefined && (!hasAllWrites || restore === recreation)) restoredBy.set(process, restore)
-    else if (recreation !== undefined && writer.startMs < recreation.startMs)
+    else if (recreation !== undefined && writer.startMs < recreation.startMs && !isAway(observation, machine))
       observation.report('data', 'start-before-restore', `${unit} starts on ${machine} without its snapshot`)
     else if (found === '' && data.emptiedMs !== undefined) checkEmptyStart(observation, process, data.emptiedMs)
     else if (hasAllWrites) checkFormat(observation, process, writer)

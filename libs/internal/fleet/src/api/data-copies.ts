@@ -56,8 +56,9 @@ export const listDataCopies: RouteHandler<'listDataCopies'> = async (context, { 
     if (!view.machines.has(machine) && !view.records.machineRecord.has(machine)) return []
     const inUse = inUseOn(machine)
     const used = new Set(inUse.map(({ place }) => dataKey(place)))
-    const mayHaveCopy = ({ place, hadFiles, hasSetAside }: InventoryEntry) =>
-      input.includesUsed || hasSetAside || (hadFiles && !used.has(dataKey(place)))
+    // An agent drops the entry of an unused place without files. `hadFiles` is also gone after `move --leave-data`.
+    const mayHaveCopy = ({ place, hasSetAside }: InventoryEntry) =>
+      input.includesUsed || hasSetAside || !used.has(dataKey(place))
     const entries = inventory.entries.filter(
       (entry) => entry.unit !== undefined && mayHaveCopy(entry) && isAsked(entry),
     )
