@@ -195,6 +195,12 @@ it('a move with data goes on without its command, can be canceled, and fails if 
   expect(crashing).toMatchObject({ exit: 1, output: expect.stringContaining('its home is still m3') })
 })
 
+it('an application whose only unit is stopped is stopped, although its backups go on', async () => {
+  const { succeed } = await openShop()
+  await succeed('stop --yes db')
+  expect(await succeed('list-apps')).toContain('stopped')
+})
+
 it('drain offers to move the data, and does that with --with-data', async () => {
   const shop = await openShop()
   const { run, succeed } = shop

@@ -1,6 +1,6 @@
 /** The one word for the health of an application. `status`, `list-apps`, the SDK and the console all show this answer. Pure. */
 import { type ApplicationInstance, type ApplicationStatus, isHealthyStatus, statusMeanings } from '@cluster/fleet-api'
-import { isUpdating } from '@cluster/rollout'
+import { isBackupUnit, isUpdating } from '@cluster/rollout'
 
 /** What the health of an instance depends on, and its status does not say. */
 export type InstanceFacts = {
@@ -23,7 +23,8 @@ export function healthOf(
       isStopped(instance) || (!isStuck && isOnItsWayUp(instance, isNewRun))
     return impaired.every(isExcused) ? 'updating' : 'degraded'
   }
-  const launched = groups.filter(({ isLoadOnly }) => !isLoadOnly)
+  // The timer that `apply` has added goes on making backups of stopped units.
+  const launched = groups.filter(({ name, isLoadOnly }) => !isLoadOnly && !isBackupUnit(name))
   if (launched.length > 0 && regularOf(launched).every(isStopped)) return 'stopped'
   return impaired.length === 0 ? 'ready' : 'degraded'
 }
