@@ -147,6 +147,9 @@ it('a new application does not start empty beside its snapshots, nor while its r
   const { code, output } = await setSecret()
   expect([code, output]).toEqual([1, expect.stringContaining('--restore')])
   expect(await sh('ls /home/data/pg 2>&1 || true', 'm3')).toContain('No such file')
+  // As the copy that a move in an earlier cluster has left behind.
+  await sh('mkdir -p /home/data/pg; echo stale > /home/data/pg/PG_VERSION', 'm3')
+  expect((await attempt(cluster, 'fleetctl apply --yes store/')).output).toContain('has a copy that may be older')
   await sh('fleetctl apply --yes --restore store/')
   expect(await ask('select count(*) from rows', 'm3')).toBe('4702\n')
 })

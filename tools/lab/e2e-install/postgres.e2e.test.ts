@@ -149,6 +149,20 @@ it('a move after a restore loses no row, and its own snapshot can be restored', 
   await restore(snapshot)
 })
 
+it('a move fails, and a backup waits, while a command of "fleetctl run" has the data', async () => {
+  const [home, mark] = [await homeOf('db'), '/var/lib/store/task']
+  const task = sh(`fleetctl run db -- sh -c 'touch ${mark}; while test -e ${mark}; do sleep 1; done' < /dev/null`)
+  await untilSucceeds(cluster, home, `test -e ${mark}`)
+  expect(await attempt(cluster, await moveBlock())).toEqual({
+    code: 1,
+    output: expect.stringContaining('"fleetctl run db.service" is using the data'),
+  })
+  const backup = sh('fleetctl data backup db')
+  await untilSucceeds(cluster, 'm1', `fleetctl logs fleet-backup-db.service | grep 'Waiting until "fleetctl run'`)
+  await sh(`rm ${mark}`, home)
+  await Promise.all([task, backup])
+})
+
 it('a backup command has the user of its unit, is ended at its time limit, and shows no secret', async () => {
   const withCommand = (command: string) =>
     attempt(
