@@ -15,7 +15,7 @@ import type { ManagedUnits } from './managed-units.ts'
 import { unitHashAndTarget } from './observe.ts'
 import { transferPauseOf } from './pauses.ts'
 import { type AgentStep, isStartOrRestart } from './round-plan.ts'
-import { targetStateOnMachine } from './target.ts'
+import { isScheduledHereOrGlobal, targetStateOnMachine } from './target.ts'
 import { stepBackOffKey, type UnitEvent } from './unit-fsm.ts'
 
 export type StepRunnerOptions = Pick<
@@ -71,7 +71,9 @@ export function createStepRunner(options: StepRunnerOptions) {
       step.kind === 'stop' || step.kind === 'unload' ? 'stop' : 'start',
     )
     const target = unitHashAndTarget(view, unit)
-    const failed = { step, reason, hash: view.units.get(unit)?.hash, target, nowMs, jitter: random.next() }
+    const stored = view.units.get(unit)
+    const wasLeaving = (stored !== undefined && !isScheduledHereOrGlobal(stored, options.machine().id)) || undefined
+    const failed = { step, reason, hash: stored?.hash, wasLeaving, target, nowMs, jitter: random.next() }
     return managed.dispatch(unit, { type: 'step-failed', ...failed }).backOff
   }
 

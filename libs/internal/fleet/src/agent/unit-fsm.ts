@@ -45,6 +45,8 @@ export type StepFailure = Pick<AgentUnitReport, 'job'> & {
   readonly hash?: string | undefined
   readonly target: string
   readonly invocation: string | undefined
+  /** The step was to take the unit off this machine. */
+  readonly wasLeaving?: true | undefined
 }
 
 /** A run of `ExecReload=` with the text of this hash. It is under way until it has a `failure`, or is dropped. */
@@ -89,7 +91,7 @@ type Observed = {
 }
 
 type StepFailed = Retry &
-  Pick<StepFailure, 'reason' | 'hash'> & { readonly type: 'step-failed'; readonly step: AgentStep }
+  Pick<StepFailure, 'reason' | 'hash' | 'wasLeaving'> & { readonly type: 'step-failed'; readonly step: AgentStep }
 
 /** The events of a unit's state machine. `order` is the ID of a one-time start, stop or restart command. */
 export type UnitEvent =
@@ -297,17 +299,18 @@ function afterObservation(unit: ManagedUnit, observed: Observed): ManagedUnit {
 
 function stillApplies(failure: StepFailure, { runtime, target, placement }: Observed): boolean {
   if (failure.target !== target || failure.invocation !== runtime?.invocationId) return false
+  if (failure.wasLeaving && placement === 'here') return false
   if (runtime === undefined) return placement === 'here'
   return failure.reason.kind !== 'name-taken' || runtime.takenBy !== undefined
 }
 
 function afterFailure(unit: ManagedUnit, failed: StepFailed): ManagedUnit {
-  const { step, reason, hash, target, nowMs, jitter } = failed
+  const { step, reason, hash, wasLeaving, target, nowMs, jitter } = failed
   const job: AgentUnitReport['job'] =
     step.kind === 'load' || step.kind === 'reload-unit'
       ? undefined
       : { kind: step.kind === 'unload' ? 'stop' : step.kind, result: 'failed' }
-  const failure = { step: step.kind, reason, hash, job, target, invocation: unit.invocation }
+  const failure = { step: step.kind, reason, hash, job, target, invocation: unit.invocation, wasLeaving }
   if (isStartOrRestart(step) && step.order === undefined) return { ...afterRefusal(unit, failed), failure }
   const backOff = backOffAfterFailure(unit.backOff, stepBackOffKey(step, target), nowMs, jitter)
   return { ...unit, failure, backOff, takenOrder: step.order ?? unit.takenOrder }
