@@ -3,6 +3,7 @@
 import { type RouteResponseBody, type Routes, unitStatusOf } from '@cluster/fleet-api'
 import { stepWaitsOf, unitsInMoveSteps } from '../cluster/step-progress.ts'
 import type { ClusterMirror } from '../mirror/cluster-mirror.ts'
+import { isActiveOrChanging } from '../wait/unit-status.ts'
 import { createArrivalCheck, type DrainArrivals } from './arrivals.ts'
 
 /** How `moveUnit` has ended. A timeout is a result, and the request stays in effect. */
@@ -42,7 +43,17 @@ export function createMoveCheck(
     (cluster.units.get(name)?.targetState ?? 'inactive') === 'inactive'
   let idleSinceMs: number | undefined
   return (now: ClusterMirror, elapsedMs: number): MoveResult => {
-    if (to === from) return { kind: 'already-there', machine: from }
+    if (to === from) {
+      // An earlier move there may have yet to stop the unit on its last machine.
+      const isLeaving = now.states.some(
+        (state) =>
+          state.name === name &&
+          state.machineId !== to &&
+          now.machines.has(state.machineId) &&
+          isActiveOrChanging(state),
+      )
+      return isLeaving ? { kind: 'timeout', machine: to, waitsFor: [] } : { kind: 'already-there', machine: from }
+    }
     if (isInactive(before)) return { kind: 'new-home', machine: to }
     if (!now.units.has(name)) return { kind: 'no-such-unit' }
     const machine = now.units.get(name)?.machineId
