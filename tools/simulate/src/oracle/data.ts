@@ -74,8 +74,9 @@ export function createDataCheck() {
     if (restore !== undefined && (!hasAllWrites || restore === recreation)) restoredBy.set(process, restore)
     else if (recreation !== undefined && writer.startMs < recreation.startMs && !isAway(observation, machine))
       observation.report('data', 'start-before-restore', `${unit} starts on ${machine} without its snapshot`)
-    else if (found === '' && data.emptiedMs !== undefined) checkEmptyStart(observation, process, data.emptiedMs)
-    else if (hasAllWrites) checkFormat(observation, process, writer)
+    else if (found === '' && data.emptiedMs !== undefined) {
+      if (!wasDeleted(observation, writer)) checkEmptyStart(observation, process, data.emptiedMs)
+    } else if (hasAllWrites) checkFormat(observation, process, writer)
     else checkConsent(observation, process, writer, homedMs.get(key) ?? 0)
   }
   return { onEvent, onRemoved }
@@ -95,6 +96,18 @@ function checkFirstStart(observation: Observation, process: Process): void {
     restoresOf(observation, unit).length === 0
   )
     checkEmptyStart(observation, process, newest.atMs)
+}
+
+/** Whether the operator has destroyed the application of this writer, and has deleted its data. */
+function wasDeleted(observation: Observation, { unit, startMs }: Process): boolean {
+  const own = commandsSince(observation, startMs, 'destroy', 'data remove').filter(
+    (command) => command.exit === 0 && isInFolderOf(observation, command, unit),
+  )
+  const destroyedAt = own.findIndex(({ name }) => name === 'destroy')
+  return (
+    destroyedAt >= 0 &&
+    own.slice(destroyedAt).some(({ name, argv }) => name === 'data remove' || argv.includes('--data'))
+  )
 }
 
 /** A consent from before the loss of the files does not count. */

@@ -6,6 +6,7 @@ import {
   commandsSince,
   findMachine,
   isConnected,
+  isInFolderOf,
   type Observation,
   type Process,
   readyTimeoutMs,
@@ -72,6 +73,10 @@ export function checkWork(observation: Observation, process: Process): void {
     isOverdue &&
     !isOutdated(process, named(0, 'apply').at(-1)) &&
     named(startMs, ...updates, 'move').length === 0 &&
+    // `--leave-data` gives up the data of all companions, and with it their replay.
+    !commandsSince(observation, startMs, 'move').some(
+      (each) => each.argv.includes('--leave-data') && isInFolderOf(observation, each, unit),
+    ) &&
     commandsSince(observation, startMs, 'reboot', 'data restore').length === 0 &&
     !commandsSince(observation, startMs, 'drain').some(movesData)
   ) {
