@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { machinesRunning } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import { inspectContainer, openComposeCluster, writeProject } from './compose-lab.ts'
-import { attempt, resticEnvironment, startRepository, untilSucceeds } from './data-lab.ts'
+import { attempt, resticEnvironment, serveRepositories, untilSucceeds } from './data-lab.ts'
 import type { GuideLab } from './guide.ts'
 
 let cluster: GuideLab
@@ -311,9 +311,11 @@ describe('a database, a migration and a web server', () => {
     await sh(block('compose:directories'))
     expect(await sh('fleetctl diff shop/ || true')).toMatch(/shop_data.*empty|empty.*shop_data/s)
     await sh(block('compose:volumes'))
+    // `status` would report a repository on the machine of the data.
+    await sh(serveRepositories, 'm3')
     await writeProject(cluster, '.', {
       'shop/compose.override.yaml': block('file:shop/compose.override.yaml'),
-      'restic.env': resticEnvironment('shop'),
+      'restic.env': resticEnvironment('shop', undefined, '172.30.0.13'),
     })
     expect(await sh(block('compose:apply'))).toMatch(/again after each reboot.*is backed up/s)
     await sh(block('compose:down'))
@@ -357,7 +359,6 @@ describe('a database, a migration and a web server', () => {
   it('survives a reboot, after which the migration runs before the web server', async () => {
     const runs = Number(await ask('select count(*) from runs'))
     await cluster.lab.reboot('m1')
-    await sh(startRepository)
     expect(await order()).toBe('4 rows, 4 files\n')
     expect(Number(await ask('select count(*) from runs'))).toBe(runs + 1)
   })
@@ -365,7 +366,7 @@ describe('a database, a migration and a web server', () => {
   it('is restored from its backup on another machine', async () => {
     await sh('fleetctl data backup shop-db')
     expect(await order()).toBe('5 rows, 5 files\n')
-    // m1 also has the store and the repository, so it stays up, and only loses the label.
+    // m1 also has the store, so it stays up, and only loses the label.
     await sh(block('compose:restore').replace('shop-db', '$& node2'))
     expect(await order('172.30.0.12')).toBe('5 rows, 5 files\n')
     expect(await Promise.all(['shop-db', 'shop-web'].map(homeOf))).toEqual(['m2', 'm2'])

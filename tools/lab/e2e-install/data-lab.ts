@@ -13,6 +13,11 @@ export const resticEnvironment = (application: string, password = 'correct#horse
 /** Starts the server of the repositories. It does not survive a reboot. */
 export const startRepository = 'mkdir -p /run/sshd; systemd-run --quiet --unit repository /usr/sbin/sshd -D'
 
+/** Lets a machine that has the key of the clients serve repositories. */
+export const serveRepositories = `ssh-keygen -y -f /etc/ssh/restic > /etc/ssh/restic.pub
+  echo 'AuthorizedKeysFile /etc/ssh/restic.pub' > /etc/ssh/sshd_config.d/restic.conf
+  mkdir -p /home/restic; ${startRepository}`
+
 /** Installs restic and these Debian packages on all machines, sets up their names, and serves repositories on `server`. */
 export async function prepareDataMachines(cluster: GuideLab, server: string, packages: readonly string[]) {
   const { lab, sh } = cluster
@@ -23,9 +28,7 @@ export async function prepareDataMachines(cluster: GuideLab, server: string, pac
   await installPackages(cluster, machines, 'restic', ...packages)
   const key = await sh(
     server,
-    `ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/restic; cat /etc/ssh/restic
-    echo 'AuthorizedKeysFile /etc/ssh/restic.pub' > /etc/ssh/sshd_config.d/restic.conf
-    mkdir -p /home/restic; ${startRepository}`,
+    `ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/restic; cat /etc/ssh/restic; ${serveRepositories}`,
   )
   const settings =
     'IdentityFile /etc/ssh/restic\nStrictHostKeyChecking no\nLogLevel ERROR\nKexAlgorithms curve25519-sha256'
