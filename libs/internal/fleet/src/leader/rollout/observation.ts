@@ -82,7 +82,7 @@ export function createObservation(input: ObservationInput): Observation {
 
   const machineOf = (id: string): ObservedMachine => {
     const listed = machines.get(id)
-    const isRebooting = rebootSlotOf(view, id)?.state === 'cleared'
+    const isRebooting = rebootSlotOf(view, id)?.state === 'cleared' || listed?.shutdown !== undefined
     if (listed === undefined) return { status: isLost(id) ? 'lost' : 'missing', metadata: {}, isRebooting }
     const { cordon, shutdown, isLeavingForReboot, effectiveMetadata: metadata, apiMetadata } = listed
     // The units of a machine that shuts down move without a step.
