@@ -178,6 +178,7 @@ export function createAgent(options: AgentOptions) {
         isReloadDue: (unit) => isReloadDue(unit, view),
       }),
       fetching,
+      outdatedInvocationOf: (unit) => managed.get(unit).outdatedInvocation,
       isReloading: (unit) => isReloadRunning(managed.get(unit)),
       isUnloading,
       orders: target.isCertain ? pendingUnitCommands(managed, wanted, view, ownId, clock.nowMs()) : [],

@@ -17,6 +17,7 @@ const plan = (keys: Keys, input: Partial<AgentRoundInput>) =>
     wanted: new Set([db, app]),
     fetching: new Set(),
     isReloading: () => false,
+    outdatedInvocationOf: () => undefined,
     isUnloading: () => false,
     runtimes: new Map(),
     dataWriters: new Map(),

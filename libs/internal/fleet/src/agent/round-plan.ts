@@ -7,7 +7,7 @@ import type { UnitFailureReason } from '@cluster/fleet-api'
 import { SetMultimap } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import type { MachineTask } from '@cluster/scheduler/internal'
-import { readAtMostOne, triggeredUnitName } from '@cluster/unit-file/internal'
+import { describeUnit, readAtMostOne, triggeredUnitName } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
 import type { StoredUnitCommand } from '../registry/codec.ts'
@@ -51,6 +51,8 @@ export type AgentRoundInput = {
   /** The units whose next text waits for its files or images. */
   readonly fetching: ReadonlySet<string>
   readonly isReloading: (unit: string) => boolean
+  /** See `ManagedUnit.outdatedInvocation`. */
+  readonly outdatedInvocationOf: (unit: string) => string | undefined
   /** Whether an earlier unload of the unit is still running. */
   readonly isUnloading: (unit: string) => boolean
   readonly runtimes: ReadonlyMap<string, UnitRuntimeState>
@@ -74,7 +76,7 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
   const mustWait = ({ unit, kind }: PendingUnitCommand): boolean =>
     (input.fetching.has(unit) && !runtimes.has(unit)) || (kind === 'reload' && input.isReloading(unit))
   let steps = withOrders(
-    tasks,
+    tasks.map((task) => (task.kind === 'start' && runsOldText(input, task.unit) ? { ...task, kind: 'restart' } : task)),
     orders.filter((order) => !mustWait(order)),
   )
 
@@ -143,6 +145,14 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
     steps = [...steps, { kind: 'stop', unit: service, reason: `${unit} has to listen before its service runs` }]
   }
   return { steps, held }
+}
+
+/** Whether a server runs an earlier text, so that a start would change nothing. Another unit may have pulled it in. */
+function runsOldText({ runtimes, view, outdatedInvocationOf }: AgentRoundInput, name: string): boolean {
+  const [runtime, unit] = [runtimes.get(name), view.units.get(name)]
+  if (runtime?.activeState !== 'active' || runtime.hash === undefined || unit === undefined) return false
+  const isOutdated = runtime.hash !== unit.hash || (runtime.invocationId ?? '') === outdatedInvocationOf(name)
+  return isOutdated && describeUnit(unit).role === 'server'
 }
 
 /** Whether a step starts or restarts its unit. */

@@ -73,6 +73,8 @@ export type ManagedUnit = {
   readonly reload?: UnitReload | undefined
   /** The invocation that was stopped with a required unit, and that the agent has marked for a new start. */
   readonly resumedInvocation?: string | undefined
+  /** The invocation that the unit had when its text was replaced, while it was not launched. */
+  readonly outdatedInvocation?: string | undefined
   /** The unit counts as launched only because another machine has reported its end. */
   readonly hasEndedElsewhere?: true | undefined
 }
@@ -195,6 +197,8 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
     .with({ type: 'loaded' }, (loaded) => ({
       ...unit,
       lifecycle: afterLoad(unit.lifecycle, loaded),
+      ...(unit.lifecycle.kind === 'loaded' &&
+        unit.lifecycle.hash !== loaded.hash && { outdatedInvocation: unit.invocation }),
       hasEndedElsewhere: loaded.hasEndedElsewhere || undefined,
       failure: undefined,
     }))
