@@ -222,7 +222,7 @@ function checkHealth({ report }: Observation, { status, entries, listed, applica
       ready: down.length > 0 || isUpdating(application),
       updating: down.some(({ status: { reason } }) => reason?.kind === 'machine-lost'),
       degraded: exit === 0,
-      stopped: groups.some(({ isLoadOnly, ready }) => !isLoadOnly && ready > 0),
+      stopped: groups.some((group) => !group.isLoadOnly && !group.name.startsWith('fleet-backup-') && group.ready > 0),
     }
     if (contradicts[health])
       report('agreement', `health-${health}`, `${name} is ${health}, with ${down.length} down and exit code ${exit}`)
@@ -238,7 +238,7 @@ function checkHealth({ report }: Observation, { status, entries, listed, applica
  * Whether a sidekick's start has started the unit, or has cancelled its stop job, which `stop` reports as a failure.
  * An instance that the operator has stopped still counts as stopped.
  */
-function isPulledIn(observation: Observation, unit: string): boolean {
+export function isPulledIn(observation: Observation, unit: string): boolean {
   const { processes } = observation
   const own = processes.findLast((each) => each.unit === unit)
   const hasCancelledStop = (atMs: number): boolean =>

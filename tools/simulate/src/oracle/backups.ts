@@ -119,6 +119,9 @@ export async function checkTransfersEnd(observation: Observation, repairedMs: nu
       continue
     }
     if (transfer.keepsStopped && (transfer.isSurvey || restoresOf(observation, unit).length > 0)) continue
+    // systemd starts a unit only after the stop of those that are ordered behind it.
+    if (processes.some((each) => units.includes(each.unit) && each.stopMs !== undefined && each.endMs === undefined))
+      continue
     const home = findMachine(observation, entry.machine)
     for (const name of entry.units) {
       const last = processes.findLast((each) => each.unit === name && each.machine === home?.name)

@@ -1,5 +1,6 @@
 /** Counts the instances that still serve whenever the cluster stops a ready one. */
 import { readSetting, stemOf } from '../operator/unit-files.ts'
+import { isPulledIn } from './agreement.ts'
 import {
   affects,
   commandsSince,
@@ -9,6 +10,7 @@ import {
   isServing,
   isSkipped,
   namesExactly,
+  namesUnit,
   type Observation,
   type Process,
 } from './observation.ts'
@@ -56,6 +58,11 @@ function isExcused(observation: Observation, stopped: Process): boolean {
   if (appliedMs > startMs && appliedMs < readyMs && readSetting(text, 'StartAfter') !== undefined) return true
   // systemd stops a sidekick with its main unit, whose stop is checked.
   if (readSetting(text, 'BindsTo') !== undefined) return true
+  // An instance that the operator has stopped is outside the budget, even if its sidekick has started it again.
+  const lastOrder = commandsSince(observation, 0, 'stop', 'start', 'apply').findLast(
+    (command) => command.startMs <= startMs && (command.name === 'apply' || namesUnit(command, unit)),
+  )
+  if (lastOrder?.name === 'stop' && isPulledIn(observation, unit)) return true
   // docs/reboots.md: a cluster of one machine ignores budgets.
   const awaySinceMs = Math.min(nowMs() - detectionMs, ...machines.map(({ connectedMs }) => connectedMs))
   const forgotten = commandsSince(observation, awaySinceMs, 'machine forget').filter(({ exit }) => exit === 0)
