@@ -47,6 +47,8 @@ export function nextCompletionRecord(input: CompletionRecordInput): UnitCompleti
   const { unit, runtime, isLaunched, reason, order, here } = input
   if (unit.targetState !== 'launched' || !unit.name.endsWith('.service') || unit.requirements.global) return undefined
   if (!isLaunched || runtime.atMostOne?.wasInterrupted === true) return 'as-is'
+  // The unit was to run again, and does so wherever a restore brings its data.
+  if (reason?.kind === 'data-missing') return undefined
   const activity = classifyActiveState(runtime.activeState)
   // `hasRun` is false if the unit had ended before it moved here, or if systemd has forgotten its run.
   const hasRunProgram = hasRun(runtime) && !isMachineLacking(reason)
