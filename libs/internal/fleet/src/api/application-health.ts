@@ -17,7 +17,11 @@ export function healthOf(
 ): ApplicationStatus['health'] {
   const regularOf = (some: typeof groups) =>
     some.flatMap(({ instances }) => instances).filter(({ role }) => role === 'regular')
-  const impaired = regularOf(groups).filter(isImpaired)
+  const own = new Set(groups.flatMap(({ instances }) => instances.map(({ unit }) => unit)))
+  // Its start needs a unit of another application, such as a network, which a restore keeps stopped.
+  const isPausedByOthers = ({ status: { reason } }: ApplicationInstance): boolean =>
+    reason?.kind === 'paused' && reason.about !== undefined && !own.has(reason.about)
+  const impaired = regularOf(groups).filter((each) => isImpaired(each) || isPausedByOthers(each))
   if (isUpdating(state)) {
     const isExcused = (instance: ApplicationInstance): boolean =>
       isStopped(instance) || (!isStuck && isOnItsWayUp(instance, isNewRun))

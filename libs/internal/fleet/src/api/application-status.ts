@@ -301,7 +301,15 @@ function instanceStates(
     const kind = isStopped && isHealthyStatus(found) ? 'stopped' : found.kind
     return {
       machine,
-      status: { ...found, kind, reason: reason && { kind: reason.kind, text: reason.text } },
+      status: {
+        ...found,
+        kind,
+        reason: reason && {
+          kind: reason.kind,
+          text: reason.text,
+          ...(reason.kind === 'paused' && { about: reason.about }),
+        },
+      },
       isReady: !isStopped && (found.isReady || isFine),
       anonymousVolumes: state?.report?.anonymousVolumes,
       ignoredKeys: state?.report?.ignoredKeys,
