@@ -75,7 +75,9 @@ export function createDataCheck() {
     else if (recreation !== undefined && writer.startMs < recreation.startMs && !isAway(observation, machine))
       observation.report('data', 'start-before-restore', `${unit} starts on ${machine} without its snapshot`)
     else if (found === '' && data.emptiedMs !== undefined) {
-      if (!wasDeleted(observation, writer)) checkEmptyStart(observation, process, data.emptiedMs)
+      // A first backup after the loss is empty, and the preview of its restore says so.
+      if (restore === undefined && !wasDeleted(observation, writer))
+        checkEmptyStart(observation, process, data.emptiedMs)
     } else if (hasAllWrites) checkFormat(observation, process, writer)
     else checkConsent(observation, process, writer, homedMs.get(key) ?? 0)
   }
