@@ -175,6 +175,19 @@ export function createUnitStatePublisher(
         didFail = true
       }
     }
+    // A service that the shutdown interrupts may look as if it had run to its end, and must still run elsewhere.
+    const changedEnds = [...(registration.isShuttingDown() ? [] : ends)].filter(
+      ([unit, end]) => textOfEnd(end) !== (writtenEnds.get(unit) ?? textOfEnd(view.units.get(unit)?.ended)),
+    )
+    const keepEnds = (isWanted: (unit: string) => boolean) =>
+      forEachLimited(
+        changedEnds.filter(([unit]) => isWanted(unit)),
+        writesAtOnce,
+        ([unit, end]) => attempt(unit, () => keepEnd(unit, end, signal)),
+      )
+    // A job moves as soon as its state acknowledges the handshake, and would run again without the record of its end.
+    const isAwaited = (unit: string): boolean => (view.records.jobRuns.get(unit)?.requests.length ?? 0) > 0
+    await keepEnds(isAwaited)
     await forEachLimited([...plan], writesAtOnce, ([unit, tasks]) =>
       attempt(unit, async () => {
         for (const task of tasks) {
@@ -184,13 +197,8 @@ export function createUnitStatePublisher(
         }
       }),
     )
-    // A service that the shutdown interrupts may look as if it had run to its end, and must still run elsewhere.
-    const changedEnds = [...(registration.isShuttingDown() ? [] : ends)].filter(
-      ([unit, end]) =>
-        textOfEnd(end) !== (writtenEnds.get(unit) ?? textOfEnd(view.units.get(unit)?.ended)) &&
-        nextAllowedChangeAtMs(published.get(unit) ?? {}) <= nowMs,
-    )
-    await forEachLimited(changedEnds, writesAtOnce, ([unit, end]) => attempt(unit, () => keepEnd(unit, end, signal)))
+    const isDue = (unit: string): boolean => nextAllowedChangeAtMs(published.get(unit) ?? {}) <= nowMs
+    await keepEnds((unit) => !isAwaited(unit) && isDue(unit))
     let nextMs = Math.min(refreshMs, changesAtMs - nowMs)
     for (const [unit, last] of published) {
       if (last.state === undefined && last.heartbeatAtMs === undefined) published.delete(unit)
