@@ -1,5 +1,6 @@
 /** A run that `systemctl start` begins after the agent's acknowledgement, when the leader has already decided to act. */
-import { expect, it, onTestFinished } from 'vitest'
+import { KvError } from '@cluster/kv'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { database, openBackupWorld, serviceText } from './backup-world.ts'
 import { advance, first, fleetctlIn, second, third } from './world.ts'
 
@@ -166,4 +167,23 @@ it('a restarted fleetd goes on postponing a removal', async () => {
   await cluster.wait(home.start())
   await advance(world, 5000)
   expect(isRunning()).toBe(true)
+})
+
+it('a job stays on a drained machine until its end is recorded, so that it does not run twice', async () => {
+  const { world, cluster, succeed } = await openBackupWorld()
+  const home = cluster.machine(second)
+  const put = home.kv.put.bind(home.kv)
+  const failing = vi
+    .spyOn(home.kv, 'put')
+    .mockImplementation((key, ...rest) =>
+      key.endsWith('/ended') ? Promise.reject(new KvError('kv/timeout', 'no answer')) : put(key, ...rest),
+    )
+  world.files.set('once/migrate.service', '[Service]\nType=oneshot\nExecStart=/bin/migrate\n')
+  for (const line of ['cordon m1 m3', 'apply --yes once/', 'uncordon m1 m3']) await succeed(line)
+  await cluster.client.cordon({ machineId: second, drain: true })
+  await advance(world, 10_000)
+  failing.mockRestore()
+  await advance(world, 10_000)
+  const starts = cluster.machines.flatMap(({ systemd }) => systemd.calls()).filter((call) => call.startsWith('start'))
+  expect([starts, home.systemd.runtimeOf('migrate.service')]).toEqual([['start migrate.service'], undefined])
 })

@@ -176,22 +176,30 @@ export function createUnitStatePublisher(
       }
     }
     // A service that the shutdown interrupts may look as if it had run to its end, and must still run elsewhere.
-    const changedEnds = [...(registration.isShuttingDown() ? [] : ends)].filter(
-      ([unit, end]) => textOfEnd(end) !== (writtenEnds.get(unit) ?? textOfEnd(view.units.get(unit)?.ended)),
+    const unwrittenEnds = new Map(
+      [...(registration.isShuttingDown() ? [] : ends)].filter(
+        ([unit, end]) => textOfEnd(end) !== (writtenEnds.get(unit) ?? textOfEnd(view.units.get(unit)?.ended)),
+      ),
     )
     const keepEnds = (isWanted: (unit: string) => boolean) =>
       forEachLimited(
-        changedEnds.filter(([unit]) => isWanted(unit)),
+        [...unwrittenEnds].filter(([unit]) => isWanted(unit)),
         writesAtOnce,
-        ([unit, end]) => attempt(unit, () => keepEnd(unit, end, signal)),
+        ([unit, end]) =>
+          attempt(unit, async () => {
+            await keepEnd(unit, end, signal)
+            unwrittenEnds.delete(unit)
+          }),
       )
     // A job moves as soon as its state acknowledges the handshake, and would run again without the record of its end.
     const isAwaited = (unit: string): boolean => (view.records.jobRuns.get(unit)?.requests.length ?? 0) > 0
     await keepEnds(isAwaited)
+    const lacksEnd = (unit: string): boolean => isAwaited(unit) && unwrittenEnds.has(unit)
     await forEachLimited([...plan], writesAtOnce, ([unit, tasks]) =>
       attempt(unit, async () => {
         for (const task of tasks) {
           const last = published.get(unit) ?? {}
+          if (task.kind === 'put-state' && lacksEnd(unit)) return await renewPublishedState(unit, last, signal)
           const change = await execute(task, last, signal)
           if (change !== undefined) published.set(unit, { ...last, ...change })
         }
