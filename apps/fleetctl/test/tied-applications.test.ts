@@ -70,6 +70,13 @@ it.each(['--with-data', '--leave-data', '--leave-data --force'])(
   },
 )
 
+it.each(['drain --yes', 'drain --yes --with-data'])('%s neither predicts nor offers such a move', async (line) => {
+  const { run, home } = await openSites('two', 'one')
+  const { exit, output } = await run(`${line} m${home + 1}`)
+  expect([exit, output]).toEqual([1, expect.stringContaining('Cannot move with its data: one-app.service must share')])
+  expect(output).not.toMatch(/These move|fleetctl (?:move|drain) .*--with-data/)
+})
+
 it.each([
   ['the owner of the network first', ['two', 'one'], 'two', 'one'],
   ['the owner of the network last', ['two', 'one'], 'one', 'two'],

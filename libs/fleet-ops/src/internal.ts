@@ -43,7 +43,7 @@ export {
 export { watchClusterChanges } from './cluster/changes.ts'
 export { accessVerbs, areRolesEnforced, checkAccess, rolesOffText } from './cluster/check-access.ts'
 export { type FleetSnapshot, isGlobalUnit, toFleetSnapshot } from './cluster/cluster-snapshot.ts'
-export { drain, findBackupsOn, withMovableData } from './cluster/drain.ts'
+export { type DataMovePlan, drain, planDataMoves, withMovableData } from './cluster/drain.ts'
 export { filterMachines, findMachine, findMachines, findUpMachine } from './cluster/find-machine.ts'
 export { findUnitOrMachine } from './cluster/find-unit-or-machine.ts'
 export { followEvents, resolveLoggedMachine, selectEvents } from './cluster/follow-events.ts'

@@ -11,14 +11,13 @@ import {
   printJson,
   renderLines,
 } from '@cluster/cli'
-import type { FleetBackup } from '@cluster/fleet-api'
 import {
   answerLines,
   type ClusterMirror,
+  type DataMovePlan,
   type DrainResult,
   drain as drainAndWait,
   findBackup,
-  findBackupsOn,
   findMachines,
   findUnitsWithData,
   findUpMachine,
@@ -27,6 +26,7 @@ import {
   machineArgument,
   machineLabel,
   type Prediction,
+  planDataMoves,
   pluralize,
   predict,
   readMirror,
@@ -58,8 +58,8 @@ type Drain = {
   /** The labels of the machines, joined for messages. */
   readonly named: string
   readonly expected: Prediction
-  /** The sets that move with their data. */
-  readonly backups: readonly FleetBackup[]
+  /** What `--with-data` does, or would do. */
+  readonly dataMoves: DataMovePlan
   readonly copyTimeoutMs: number | undefined
 }
 
@@ -96,17 +96,18 @@ export const command = defineFleetCommand({
     const found = unwrapOrThrow('Nothing done: ', findMachines(args, snapshot.knownMachines, findUpMachine))
     const ids = found.map(({ id }) => id)
     const named = ids.map((id) => machineLabel(id, snapshot.knownMachines, flags)).join(', ')
-    const backups = flags.withData ? findBackupsOn(snapshot, ids) : []
-    const expected = predict(withMovableData(snapshot, backups), { drained: ids, isForced: flags.force })
+    const dataMoves = await planDataMoves(context, snapshot, ids)
+    const cluster = flags.withData ? withMovableData(snapshot, dataMoves.movable) : snapshot
+    const expected = predict(cluster, { drained: ids, isForced: flags.force })
     const copyTimeoutMs = given.timeout ? timeoutMsOf(flags) : undefined
-    const drain = { context, flags, snapshot, ids, named, expected, backups, copyTimeoutMs }
+    const drain = { context, flags, snapshot, ids, named, expected, dataMoves, copyTimeoutMs }
     return (await confirm(context, flags, previewOf(drain))) ?? (await carryOut(drain))
   },
 })
 
 /** What `--with-data` will do, or the offer of it. */
-function dataLines({ flags, snapshot, ids }: Drain): readonly string[] {
-  const backups = findBackupsOn(snapshot, ids)
+function dataLines({ flags, snapshot, ids, dataMoves }: Drain): readonly string[] {
+  const backups = dataMoves.movable
   if (backups.length === 0) return []
   if (!flags.withData) {
     const units = joinTruncated(
@@ -125,18 +126,24 @@ function dataLines({ flags, snapshot, ids }: Drain): readonly string[] {
   ]
 }
 
+const refusalLines = ({ snapshot, dataMoves }: Drain): readonly string[] =>
+  dataMoves.refused.flatMap(({ answer }) => [
+    ...forTerminal(answerLines(answer, 'Cannot move with its data: '), snapshot.knownMachines),
+    '',
+  ])
+
 function previewOf(drain: Drain): Preview {
-  const { context, flags, snapshot, ids, named, expected, backups } = drain
+  const { context, flags, snapshot, ids, named, expected, dataMoves } = drain
   const style = detectTextStyle(context, 'stdout', snapshot.knownMachines, flags)
   const stays = expected.unplaced.length + expected.held.length
   const rest = stays === 0 ? '' : `, ${pluralize(stays, 'unit')} cannot`
   const moves = `${pluralize(expected.moves.length, 'unit')} ${expected.moves.length === 1 ? 'moves' : 'move'}`
   return {
-    plan: `Draining ${named}\n\n${renderWhatIfReport(expected, style)}\n${renderLines(dataLines(drain))}`,
+    plan: `Draining ${named}\n\n${renderWhatIfReport(expected, style)}\n${renderLines([...dataLines(drain), ...refusalLines(drain)])}`,
     question: `Drain ${named}? ${moves}${rest}`,
     json: {
       machines: ids,
-      withData: backups.map(({ unit }) => unit),
+      withData: flags.withData ? dataMoves.movable.map(({ unit }) => unit) : [],
       expected: whatIfReportToJson(expected, snapshot.machines),
     },
   }
@@ -184,7 +191,7 @@ async function carryOut(drain: Drain): Promise<number> {
 
 /** Prints the result. Exit code 0 means that the machines are empty and their units run elsewhere, so a script may switch them off. */
 function report(
-  { context, flags, snapshot, ids, named, expected }: Drain,
+  { context, flags, snapshot, ids, named, expected, dataMoves }: Drain,
   result: DrainResult,
   transfers: readonly TransferOutcome[],
 ): number {
@@ -243,7 +250,9 @@ function report(
       'They are down while their machine is, and start again when it is back.',
       ...offer(
         'To move one with its data:',
-        saved.map((unit) => withDataCommand(unit)),
+        saved
+          .filter((unit) => dataMoves.movable.some((each) => each.unit === unit))
+          .map((unit) => withDataCommand(unit)),
       ),
       ...offer(
         'To move one without its data:',

@@ -1,6 +1,6 @@
 /** Drains machines: sets the cordons, and waits until every unit that fits elsewhere is ready there. */
 
-import type { FleetBackup, FleetErrorResponse } from '@cluster/fleet-api'
+import { type FleetBackup, type FleetErrorResponse, isFleetApiError } from '@cluster/fleet-api'
 import { conflictAnswer, type OpsContext } from '../context.ts'
 import { findActiveTransfer } from '../data/backups.ts'
 import { followTransfer, type TransferEvent, type TransferOutcome } from '../data/transfer.ts'
@@ -34,8 +34,34 @@ export type DrainOptions = {
 }
 
 /** The backup sets whose units are on these machines. */
-export const findBackupsOn = ({ homes, units }: FleetSnapshot, machineIds: readonly string[]): readonly FleetBackup[] =>
+const findBackupsOn = ({ homes, units }: FleetSnapshot, machineIds: readonly string[]): readonly FleetBackup[] =>
   homes.backups?.filter(({ unit }) => machineIds.includes(units.get(unit)?.machineId ?? '')) ?? []
+
+/** The backup sets on some machines, by whether fleetd would begin to move them. */
+export type DataMovePlan = {
+  readonly movable: readonly FleetBackup[]
+  readonly refused: readonly { readonly unit: string; readonly answer: FleetErrorResponse }[]
+}
+
+/** Asks fleetd which sets could leave these machines with their data. It changes nothing. @throws FleetApiError */
+export async function planDataMoves(
+  { fleet, signal }: OpsContext,
+  snapshot: FleetSnapshot,
+  machineIds: readonly string[],
+): Promise<DataMovePlan> {
+  const backups = findBackupsOn(snapshot, machineIds)
+  const refused: DataMovePlan['refused'][number][] = []
+  for (const { unit } of backups.filter((backup) => !isMoving(backup))) {
+    await fleet.startTransfer(unit, { kind: 'move', isDryRun: true }, signal).catch((error: unknown) => {
+      // A reader may preview a drain, but may not ask about a move.
+      const isForbidden = isFleetApiError(error) && error.answer?.status === 403
+      if (!isForbidden) refused.push({ unit, answer: conflictAnswer(error) })
+    })
+  }
+  return { movable: backups.filter(({ unit }) => !refused.some((each) => each.unit === unit)), refused }
+}
+
+const isMoving = (backup: FleetBackup): boolean => findActiveTransfer(backup)?.kind === 'move'
 
 /** The cluster as if these sets were not sticky, to predict where a drain with data takes them. */
 export function withMovableData(cluster: ClusterMirror, backups: readonly FleetBackup[]): ClusterMirror {
@@ -87,8 +113,7 @@ async function* moveData(
   for (const backup of backups) {
     const { unit } = backup
     try {
-      const isMoving = findActiveTransfer(backup)?.kind === 'move'
-      const reply = isMoving
+      const reply = isMoving(backup)
         ? backup
         : await context.fleet.startTransfer(unit, { kind: 'move', isForced }, context.signal)
       if (reply !== 'no-such-unit') started.push(reply)
