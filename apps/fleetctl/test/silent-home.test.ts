@@ -131,6 +131,22 @@ it.each([false, true])(
   },
 )
 
+it('a backup of the copy that the operator has given up does not count for the chosen one', async () => {
+  const { world, succeed, silence, host, home, backup } = await openShop()
+  const before = (await backup())?.latest
+  await silence()
+  host.isOn = false
+  for (const line of ['data restore --yes db m3', 'data backup db', 'data verify db']) await succeed(line)
+  await home.powerOff()
+  home.forget()
+  await home.start()
+  await advance(world, 10_000)
+  await succeed('move --yes --leave-data db m2')
+  await advance(world, 10_000)
+  const { latest, verified } = (await backup()) ?? {}
+  expect([latest?.id, verified?.snapshot.id]).toEqual([before?.id, before?.id])
+})
+
 it.each([
   ['was off', false, []],
   ['served during a forced restore', true, [{ code: 'diverged' }]],

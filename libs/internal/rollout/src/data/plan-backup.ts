@@ -144,11 +144,20 @@ function withFormerHomes(record: BackupRecord, { home, report, nowMs }: BackupOb
     const machine = phase === 'done' ? to : from
     const isNew = machine !== undefined && !record.copies.some(isLeftOn(machine))
     const left: DataCopy[] = isNew ? [{ kind: 'left-behind', machine, atMs: nowMs }] : []
-    return { ...record, copies: [...record.copies, ...left].filter((copy) => !isLeftOn(home)(copy)) }
+    const copies = [...record.copies, ...left].filter((copy) => !isLeftOn(home)(copy))
+    return { ...withoutBackupsSinceTransfer(record), copies }
   }
   const isReported = (copy: DataCopy) => copy.wasSilent && !copy.hasDiverged && report(copy.machine)?.hasDiverged
   if (!record.copies.some(isReported)) return record
   return { ...record, copies: record.copies.map((copy) => (isReported(copy) ? { ...copy, hasDiverged: true } : copy)) }
+}
+
+/** The snapshots since a transfer are those of the new machine's copy, so they do not count for the one that it has left. */
+function withoutBackupsSinceTransfer(record: BackupRecord): BackupRecord {
+  const { transfer, verified } = record
+  if (transfer?.phase !== 'done' || transfer.snapshot === undefined) return record
+  const isFromBefore = verified !== undefined && verified.snapshot.atMs <= transfer.snapshot.atMs
+  return { ...record, latest: transfer.snapshot, verified: isFromBefore ? verified : undefined }
 }
 
 function withLastRun(record: BackupRecord, { machine, report }: BackupObservation): BackupRecord {
