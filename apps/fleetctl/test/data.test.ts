@@ -265,6 +265,8 @@ it('apply --restore ends with the failure of its restore, and its remedy brings 
                     sticky: stays on the machine that gets it (StateDirectory=shop)
                     backed up (daily), with its companions; they pause for a moment each time
 
+    New units with Backup= get their newest snapshots. Data that their machines still have is set aside, even if it is newer.
+
     db.service on m1: waits until its data is restored
     db.service: restore on m1: fetching the snapshot
     db.service on m1: waits for its data, because the restore has failed: the password is wrong

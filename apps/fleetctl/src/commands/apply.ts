@@ -72,6 +72,9 @@ export const command = defineFleetCommand({
   },
 })
 
+const restoreNote =
+  '\nNew units with Backup= get their newest snapshots. Data that their machines still have is set aside, even if it is newer.\n'
+
 /** Returns the exit code. `start` calls this too, and does not ask if a new application only adds units. */
 export async function applyDirectory(
   context: FleetContext,
@@ -119,7 +122,7 @@ export async function applyDirectory(
     { ...flags, yes },
     {
       ...previewOfPlan(plan),
-      plan: await renderDirectoryPlan(context, planned.value, diffLinesMax),
+      plan: (await renderDirectoryPlan(context, planned.value, diffLinesMax)) + (flags.restore ? restoreNote : ''),
       question: `\nApply${removal}?`,
     },
   )
