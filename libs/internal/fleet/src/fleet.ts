@@ -200,7 +200,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const readLog = options.readLog && withMaskedMessages(options.readLog, base.secretSets)
   const { streamPorts, memberDialer: dialer } = options
   const inventory = createDataInventory(base)
-  const oneOffTasks = createOneOffTasks(base.observed)
+  const oneOffTasks = createOneOffTasks(base)
   const served = streamPorts && { ...streamPorts, inventory, openSession: oneOffTasks.track(streamPorts.openSession) }
   const serve = served && createStreamServer(served, base.secretSets, base.clock)
   const streams = createStreamHub({ machine: machine.id, serveHere: serve, clock: base.clock })

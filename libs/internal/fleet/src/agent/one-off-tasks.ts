@@ -3,20 +3,28 @@ import { isTransferring } from '@cluster/rollout'
 import type { OpenUnitSession } from '@cluster/unit-manager'
 import { FleetError } from '../errors.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
+import { transferPauseOf } from './pauses.ts'
 
 export type OneOffTasks = ReturnType<typeof createOneOffTasks>
 
-export function createOneOffTasks(observed: Pick<ObservedCluster, 'view'>) {
+type Options = { readonly observed: Pick<ObservedCluster, 'view'>; readonly here: { readonly machine: string } }
+
+export function createOneOffTasks({ observed, here }: Options) {
   const running = new Set<{ readonly unit: string }>()
   const startCounts = new Map<string, number>()
   const listeners = new Set<() => void>()
   const notify = (): void => listeners.forEach((listener) => void listener())
 
   function refuseDuringTransfer(unit: string): void {
-    const records = [...(observed.view()?.records.backup.values() ?? [])]
-    if (!records.some(({ set, transfer }) => set.writers.includes(unit) && isTransferring(transfer))) return
-    const hint = 'run the command again when that has ended: fleetctl data list'
-    throw new FleetError('fleet/stream', `the data of ${unit} is being moved or restored`, { hint })
+    const view = observed.view()
+    if (view === undefined) throw new FleetError('fleet/stream', 'its fleetd cannot read the store')
+    const records = [...view.records.backup.values()]
+    if (records.some(({ set, transfer }) => set.writers.includes(unit) && isTransferring(transfer))) {
+      const hint = 'run the command again when that has ended: fleetctl data list'
+      throw new FleetError('fleet/stream', `the data of ${unit} is being moved or restored`, { hint })
+    }
+    const pause = transferPauseOf(view, unit, here.machine)
+    if (pause !== undefined) throw new FleetError('fleet/stream', `${unit} ${pause.text}`, { hint: pause.hint })
   }
 
   return {
