@@ -2,7 +2,7 @@
 import { createFleetOps } from '@cluster/fleet-ops/internal'
 import { createLogNetwork } from '@cluster/testing/internal'
 import { createSessions } from '@cluster/testing/support/stream-cluster'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { type BackupWorld, database, openBackupWorld, serviceText } from './backup-world.ts'
 import { advance, first, second, third } from './world.ts'
 
@@ -100,6 +100,16 @@ describe('a place that has had files', () => {
     await shop.succeed('status')
   })
 
+  it.each(['data backup db', 'move --yes --with-data db m3'])(
+    'fails %s when it is empty, although no snapshot has its files',
+    async (line) => {
+      const { disk, run, home } = await openShop()
+      disk.clear()
+      expect(await run(line)).toMatchObject({ exit: 1, output: expect.stringContaining('has had files, and has none') })
+      expect(home.backups.repository).toHaveLength(1)
+    },
+  )
+
   it('starts empty by the command that status offers, which holds only once', async () => {
     const shop = await openShop({ 'db.service': unsaved })
     const { disk, run, succeed, cluster, world } = shop
@@ -158,6 +168,7 @@ describe('a command of "fleetctl run"', () => {
     const [shop, stop] = [await openShop(), new AbortController()]
     const request = { command: ['sleep'], isTask: true, onOutput: () => undefined }
     shop.cluster.client.exec('db.service', request, stop.signal).catch(() => undefined)
+    await vi.dynamicImportSettled()
     await advance(shop.world, 1000)
     expect(await shop.run(line)).toMatchObject({
       exit: 1,
@@ -173,6 +184,13 @@ describe('a command of "fleetctl run"', () => {
     shop.home.backups.faults.set('live', 'hang')
     await shop.run('move --yes --with-data --timeout 5s db m3')
     expect((await shop.run('run db cat')).output).toContain('is being moved or restored')
+  })
+
+  it('is refused while a failed restore has left the data half replaced', async () => {
+    const shop = await openShop()
+    shop.home.backups.faults.set('install', { kind: 'failed', text: 'the disk has failed' })
+    await shop.run('data restore --yes db')
+    expect((await shop.run('run db cat')).output).toContain('the restore has failed')
   })
 })
 

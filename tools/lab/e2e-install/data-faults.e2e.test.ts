@@ -143,7 +143,7 @@ describe('a backup fails, and leaves no snapshot', () => {
     await onHome("mv 'settings[1].ini' away.ini")
     expect(await backUp()).toEqual(failure(/path:\/home\/settings\[1\]\.ini does not exist on node2/))
     await onHome("mv away.ini 'settings[1].ini'; mv bound/file away")
-    expect(await backUp()).toEqual(failure(/volume:systemd-bound had files at the last backup, and has none now/))
+    expect(await backUp()).toEqual(failure(/volume:systemd-bound has had files, and has none now/))
     await onHome('mv away bound/file')
   })
 

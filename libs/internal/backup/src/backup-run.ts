@@ -49,7 +49,7 @@ export async function runBackup(given: Omit<DataContext, 'set'>): Promise<Backup
     const orders = await waitForOrders(given)
     // The agent deletes the orders when it learns that the set has left.
     const currentOrders = () => readOrders(given) ?? orders
-    const context = { ...given, set: orders.set, currentOrders }
+    const context = { ...given, set: orders.set, currentOrders, keepsEnvironmentFile: true }
     const earlier = await openRepository(context, orders)
     const repository = await locateRepository(context)
     const { snapshot, partial, skipped } = await save(context, earlier, wantPause)
@@ -116,7 +116,7 @@ async function save(context: DataContext, earlier: readonly StoredSnapshot[], wa
   const readStarting = (): readonly string[] => readOrders(context)?.starting ?? []
   // A unit that is starting may have yet to create its places, and could not copy them.
   if (set.mode === 'stop' || set.commands !== undefined) await waitUntilStarted(context, readStarting)
-  const { places, skipped: leftOut } = await choosePlaces(context, notes)
+  const { places, skipped: leftOut } = await choosePlaces(context, notes, context.currentOrders?.().filled)
   for (const { name, reason } of leftOut) say(`Leaving out ${name}, which ${reason}.`)
   const skipped = leftOut.map(({ name }) => name)
   if (set.mode === 'live' && set.commands !== undefined && (await areWritersDown(context))) {
@@ -159,7 +159,7 @@ const saveStopped = (
 ) =>
   whilePaused(context, readStarting, async (pause) => {
     const paused = { ...context, signal: pause.signal }
-    const { places } = await choosePlaces(paused, notes)
+    const { places } = await choosePlaces(paused, notes, context.currentOrders?.().filled)
     await markChanged(paused, places, partial.atMs)
     const snapshot = await savePass(paused, places, { kind: 'stopped', parent: partial.id, pause })
     // restic ends before the time limit, but an operator can stop the gate or start a unit past it.

@@ -23,15 +23,18 @@ export type RepositoryAccess = {
   readonly set: Pick<BackupSet, 'application'>
   readonly environmentFile: string
   readonly hostName: string
-  /** Only the service of a backup has orders. The machine of any other task loses `environmentFile` when the task ends. */
-  readonly currentOrders?: unknown
+  /** True for the service of a backup. The machine of any other task loses `environmentFile` when the task ends. */
+  readonly keepsEnvironmentFile?: boolean
 }
 
 /** The end of a remedy that runs restic by hand. */
-export const resticCommand = ({ hostName, environmentFile, currentOrders }: RepositoryAccess, words: string): string =>
-  currentOrders === undefined
-    ? `on ${hostName}, with the variables of restic.env: restic ${words}`
-    : `on ${hostName}: fleet-data restic ${environmentFile} ${words}`
+export const resticCommand = (
+  { hostName, environmentFile, keepsEnvironmentFile }: RepositoryAccess,
+  words: string,
+): string =>
+  keepsEnvironmentFile
+    ? `on ${hostName}: fleet-data restic ${environmentFile} ${words}`
+    : `on ${hostName}, with the variables of restic.env: restic ${words}`
 
 /** The command that replaces the secret with the repository and its password. */
 export const setSecretCommand = ({ set }: RepositoryAccess): string =>

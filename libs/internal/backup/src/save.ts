@@ -36,8 +36,9 @@ export type SaveNotes = {
  * The places to save, and the names of those that are left out. restic itself would skip a missing path, or save an
  * empty mount point, and report success. Adds to `notes`. Throws `place-missing`, `place-empty`, `place-unsupported` and
  * `link-out`.
+ * @param filled the names of the places that have had files on this machine, which the repository may not know
  */
-export async function choosePlaces(context: DataContext, notes: SaveNotes) {
+export async function choosePlaces(context: DataContext, notes: SaveNotes, filled: readonly string[] = []) {
   const found = await findPlaces(context, notes.volumes)
   const skipped = found.filter((place) => place.kind === 'skipped')
   if (skipped.length === found.length) {
@@ -55,16 +56,12 @@ export async function choosePlaces(context: DataContext, notes: SaveNotes) {
   const unknown = empty.map(({ snapshotPath }) => snapshotPath).filter((path) => !notes.empty.includes(path))
   const before =
     notes.previous === undefined ? undefined : await context.repository.measure(context, notes.previous, unknown)
-  const emptied = empty.find(({ snapshotPath }) => before?.get(snapshotPath)?.files)
+  const emptied = empty.find(({ name, snapshotPath }) => filled.includes(name) || before?.get(snapshotPath)?.files)
   if (emptied !== undefined) {
     const { name } = emptied
     if (!isPresent(name)) throw missing(name)
     const hint = `if that is intended, create a file in it, or ${excludeHint(name)}`
-    throw new DataFailureError({
-      kind: 'place-empty',
-      text: `${name} had files at the last backup, and has none now`,
-      hint,
-    })
+    throw new DataFailureError({ kind: 'place-empty', text: `${name} has had files, and has none now`, hint })
   }
   notes.empty.push(...unknown)
   refuseLinksOut(context, present)

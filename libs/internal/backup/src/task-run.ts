@@ -57,12 +57,12 @@ async function carryOut(
     case 'live': {
       const earlier = await listSnapshots(context)
       notes.previous = earlier.find(isComplete)?.id
-      const { places, skipped } = await choosePlaces(context, notes)
+      const { places, skipped } = await choosePlaces(context, notes, task.filled)
       const snapshot = await savePartial(context, places, parentFor('partial', earlier)?.id)
       return { snapshot, skipped: skipped.map(({ name }) => name) }
     }
     case 'final': {
-      const { places, skipped } = await choosePlaces(context, notes)
+      const { places, skipped } = await choosePlaces(context, notes, task.filled)
       await markChanged(context, places, task.snapshot.atMs)
       const pass = { kind: 'stopped', parent: task.snapshot.id } as const
       const snapshot = await withoutRejected(context, () => savePass(context, places, pass))

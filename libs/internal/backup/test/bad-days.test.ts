@@ -78,6 +78,18 @@ it.each([
   expect([completeIds(), home.units.get('db.service').activeState]).toEqual([[good.id], 'active'])
 })
 
+it('a place that has lost its files before the first backup is neither saved nor moved', async () => {
+  const { machine, repository } = createWorld()
+  const home = machine('node1', { '/var/lib/db/rows': 'one' })
+  rmSync(home.path('/var/lib/db/rows'))
+  const filled = ['state:db']
+  const results = [await home.backup({ filled }), await home.task({ action: 'live', filled })]
+  expect([results.map(({ failure }) => failure?.kind), repository.snapshots]).toEqual([
+    ['place-empty', 'place-empty'],
+    [],
+  ])
+})
+
 it('a backup waits for a unit that is not ready, and fails after an hour without having stopped it', async () => {
   const { home, time } = await withBackup()
   const startMs = time.nowMs()

@@ -111,12 +111,14 @@ export function createFakeBackups(
     return isFound ? { snapshot } : { failure: { kind: 'no-snapshot', text: 'the repository has no such snapshot' } }
   }
 
-  function refuseEmptied(set: BackupSet): DataFailure | undefined {
+  function refuseEmptied(set: BackupSet, filled: readonly string[] = []): DataFailure | undefined {
     const previous = snapshotsOf(set).find(({ isComplete }) => isComplete)
-    const emptied = namesOf(set).find((name) => !disk.get(name) && previous?.places.get(name))
+    const emptied = namesOf(set).find(
+      (name) => !disk.get(name) && (filled.includes(name) || previous?.places.get(name)),
+    )
     return emptied === undefined
       ? undefined
-      : { kind: 'place-empty', text: `${emptied} had files at the last backup, and has none now` }
+      : { kind: 'place-empty', text: `${emptied} has had files, and has none now` }
   }
 
   function save(set: BackupSet, isComplete: boolean, source: string): Snapshot {
@@ -144,7 +146,7 @@ export function createFakeBackups(
     if (missing !== undefined)
       return { failure: { kind: 'cannot-run', text: `there is no ${missing.kind} ${missing.name}` } }
     if (action === 'live' || action === 'final') {
-      const failure = refuseEmptied(set)
+      const failure = refuseEmptied(set, task.filled)
       return failure ? { failure } : { snapshot: save(set, action === 'final', task.environmentFile) }
     }
     const wanted = task.action === 'stage' ? (task.wanted ?? '') : task.snapshot.id
@@ -185,7 +187,7 @@ export function createFakeBackups(
   function backUp(job: string, set: BackupSet, fault: DataFailure | 'hang' | undefined): BackupResult {
     const endedAtMs = Math.floor(clock.nowMs())
     if (typeof fault === 'object') return { endedAtMs, failure: fault }
-    const failure = refuseEmptied(set)
+    const failure = refuseEmptied(set, orders.get(job)?.filled)
     if (failure !== undefined) return { endedAtMs, failure }
     const snapshot = save(set, true, systemd.textOf(job) ?? '')
     return {

@@ -112,17 +112,21 @@ export function createDataInventory(options: Options) {
       }
     })
 
-  /** Tells the unit manager what a unit needs. What `BackupExclude=` leaves out does not come back with a restore. */
-  function expectData(name: string): void {
+  const guardedUsesOf = (name: string): readonly Use[] => loaded.get(name)?.filter(({ isGuarded }) => isGuarded) ?? []
+
+  /** The places that a unit needs with files. What `BackupExclude=` leaves out does not come back with a restore. */
+  function expectedBy(name: string) {
     const view = observed.view()
     const excluded = (view && backupRecordOf(view, name)?.record.set.excluded) ?? []
-    const guarded = loaded.get(name)?.filter(({ isGuarded }) => isGuarded) ?? []
-    const expected = guarded.flatMap(({ place }) => {
+    return guardedUsesOf(name).flatMap(({ place }) => {
       const entry = entries?.get(dataKey(place))
       const [data, path] = [dataName(place), pathOfPlace(place) ?? entry?.path]
       return entry?.hadFiles && path !== undefined && !excluded.includes(data) ? { data, path } : []
     })
-    if (guarded.length > 0) dataGuard?.expect(name, expected)
+  }
+
+  function expectData(name: string): void {
+    if (guardedUsesOf(name).length > 0) dataGuard?.expect(name, expectedBy(name))
   }
 
   const inspect = async (places: readonly DataPlace[], timeoutMs: number) =>
@@ -290,6 +294,8 @@ export function createDataInventory(options: Options) {
     units: dataGuard === undefined ? units : guardedUnits,
     /** Call this when a unit has changed. */
     notify: trigger.notify,
+    /** The names of the places of a set that have had files on this machine. */
+    filledPlacesOf: ({ writers }: BackupSet): readonly string[] => writers.flatMap(expectedBy).map(({ data }) => data),
     /** Resolves when no deletion concerns the places of a set. Later ones keep the places of a transfer to this machine. */
     async waitForRemovals({ places }: BackupSet): Promise<void> {
       if (isBeingDeleted(places)) await afterRemovals()

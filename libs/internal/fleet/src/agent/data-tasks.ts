@@ -137,7 +137,8 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       if (dataJobs === undefined) return failed('this fleetd cannot run restic', 'run its units with systemd')
       if (task.action !== 'compare') await installSecret(sha256, signal)
       await context.inventory.waitForRemovals(task.set)
-      const run = (limit: AbortSignal) => dataJobs.run(job, task, AbortSignal.any([signal, limit]))
+      const filled = context.inventory.filledPlacesOf(task.set)
+      const run = (limit: AbortSignal) => dataJobs.run(job, { ...task, filled }, AbortSignal.any([signal, limit]))
       const answer = await (task.action === 'survey' ? withTimeLimit(clock, surveyMsMax, run) : run(signal))
       const result = v.parse(taskResultSchema, answer ?? { failure: silentRepository })
       if (task.action === 'install' && result.snapshot !== undefined)
@@ -240,6 +241,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
       ...ordersOf(record, runtimes, readHealth, all),
       awaitsStep: (record.pausesInStep && !isAdmitted) || undefined,
       confirmedAtMs: state.confirmedAtMs,
+      filled: context.inventory.filledPlacesOf(record.set),
       oneOffTasks: context.oneOffTasks.of(record.set.writers),
     }
     const text = orders && JSON.stringify(orders)

@@ -49,7 +49,7 @@ const failureKinds = [
   /** A new unit would start without the files that the newest snapshot has. */
   'has-snapshots',
   'place-missing',
-  /** A place had files at the last backup, and has none now. */
+  /** A place has had files, at the last backup or on this machine, and has none now. */
   'place-empty',
   /** A place is of a kind that cannot be read or replaced, such as a volume on a block device. */
   'place-unsupported',
@@ -116,6 +116,8 @@ export type BackupOrders = {
   readonly createAfterMs?: number | undefined
   /** The writers that run, and do not pass their health check. They may be replaying a log. */
   readonly starting: readonly string[]
+  /** The names of the places that have had files on this machine. A backup fails if one of them has none. */
+  readonly filled?: readonly string[] | undefined
   /** The commands of `fleetctl run` for the writers: a unit that has one now, and how many have begun so far. */
   readonly oneOffTasks?: { readonly runningFor?: string | undefined; readonly startCount: number } | undefined
   /** The run must not stop the units yet: it asks for a step, and waits until this field is gone. */
@@ -144,6 +146,8 @@ export type DataTask = {
   readonly environmentFile: string
   /** `check` and `stage` fail with `cannot-run` if the machine lacks one of these. */
   readonly needs?: readonly MachineNeed[] | undefined
+  /** `live` and `final` fail with `place-empty` if one of these places has no files. See `BackupOrders.filled`. */
+  readonly filled?: readonly string[] | undefined
 } & (
   | /** Takes a snapshot while the units run. It is not consistent, and only shortens the final pass. */
   { readonly action: 'live' }
