@@ -62,8 +62,7 @@ export function createDataCheck() {
     if (writer === undefined) return void checkFirstStart(observation, process)
     const restores = restoresOf(observation, unit)
     const isFormerHome = restores.length > 0 && writer.machine !== machine && found === data.written
-    if (isFormerHome && (isAway(observation, machine) || isRestartOnReturn(observation, process)))
-      return void abandoned.add(process)
+    if (isFormerHome && isUnawareRestart(observation, process)) return void abandoned.add(process)
     const open = restores.filter((each) => !spent.get(key).has(each))
     const matching = open.filter((each) => hasChosenData(observation, each, process))
     const recreation = recreationOf(observation, process)
@@ -72,12 +71,10 @@ export function createDataCheck() {
     const isUntouched = writer.data === data && found === data.written
     const hasAllWrites = isUntouched || (writer.endMs !== undefined && found === writer.written)
     if (restore !== undefined && (!hasAllWrites || restore === recreation)) restoredBy.set(process, restore)
-    else if (recreation !== undefined && writer.startMs < recreation.startMs && !isAway(observation, machine))
+    else if (recreation !== undefined && writer.startMs < recreation.startMs && !isUnawareRestart(observation, process))
       observation.report('data', 'start-before-restore', `${unit} starts on ${machine} without its snapshot`)
     else if (found === '' && data.emptiedMs !== undefined) {
-      // A first backup after the loss is empty, and the preview of its restore says so.
-      if (restore === undefined && !wasDeleted(observation, writer))
-        checkEmptyStart(observation, process, data.emptiedMs)
+      if (!wasDeleted(observation, writer)) checkEmptyStart(observation, process, data.emptiedMs)
     } else if (hasAllWrites) checkFormat(observation, process, writer)
     else checkConsent(observation, process, writer, homedMs.get(key) ?? 0)
   }
@@ -120,7 +117,7 @@ function checkEmptyStart(observation: Observation, { unit, machine, data }: Proc
     observation.report('data', 'starts-empty', `${unit} starts on ${machine}, where ${data?.place} has lost its files`)
 }
 
-export const isAway = (observation: Observation, machine: string): boolean => {
+const isAway = (observation: Observation, machine: string): boolean => {
   const { outage, isCut } = findMachine(observation, machine) ?? {}
   return outage !== undefined || isCut === true
 }
@@ -128,14 +125,19 @@ export const isAway = (observation: Observation, machine: string): boolean => {
 /** The time that an agent needs after its return to read the store, and to stop what it should not run. */
 const returnMs = 1000
 
-/** Whether systemd restarts a process that has crashed, on a machine that has only just returned. */
-export function isRestartOnReturn(observation: Observation, process: Process): boolean {
-  const { unit, machine, startMs } = process
+/**
+ * Whether a machine starts again what it has run before, while it cannot know of any command since: it is out of the
+ * cluster, or has only just returned, and systemd restarts a process that has crashed.
+ */
+export function isUnawareRestart(observation: Observation, process: Process): boolean {
+  const { unit, machine, startMs, text } = process
   const { unreachableMs = Number.NEGATIVE_INFINITY } = findMachine(observation, machine) ?? {}
   const before = observation.processes.findLast(
     (each) => each !== process && each.unit === unit && each.machine === machine,
   )
-  const crashedMs = before?.stopMs === undefined ? before?.endMs : undefined
+  if (before?.text !== text) return false
+  if (isAway(observation, machine)) return true
+  const crashedMs = before.stopMs === undefined ? before.endMs : undefined
   return crashedMs !== undefined && startMs - Math.min(unreachableMs, crashedMs) <= returnMs
 }
 

@@ -1,5 +1,5 @@
 /** Checks that a silent machine is not taken for one that is down. A part of the promise `data`. */
-import { isAway, isRestartOnReturn } from './data.ts'
+import { isUnawareRestart } from './data.ts'
 import {
   type Command,
   commandsSince,
@@ -22,14 +22,24 @@ const requestsSince = (observation: Observation, { unit, startMs }: Process): re
       (command.name !== 'move' || command.argv.includes('--leave-data')) && isInFolderOf(observation, command, unit),
   )
 
+/** The process that the agent has started, and that systemd has kept going with `Restart=` up to this one. */
+function firstRunOf(observation: Observation, process: Process): Process {
+  const { unit, machine, startMs } = process
+  const before = observation.processes.findLast(
+    (each) => each.unit === unit && each.machine === machine && each.startMs < startMs,
+  )
+  const isRestart = before?.endMs !== undefined && before.stopMs === undefined && startMs - before.endMs <= 1000
+  return isRestart ? firstRunOf(observation, before) : process
+}
+
 /** A database may start while its old instance runs only if that could not be reached, or the operator has forced it. */
 export function checkOldInstance(observation: Observation, process: Process): void {
   const old = observation.processes.find((each) => areTwins(each, process) && each.endMs === undefined)
   const machine = findMachine(observation, old?.machine)
   if (old === undefined || machine === undefined) return
   // It is the old instance itself that systemd starts again, on a machine that has yet to learn of the restore.
-  if (isAway(observation, process.machine) || isRestartOnReturn(observation, process)) return
-  const requests = requestsSince(observation, old)
+  if (isUnawareRestart(observation, process)) return
+  const requests = requestsSince(observation, firstRunOf(observation, old))
   const isExcused = ({ name, argv, startMs }: Command): boolean =>
     argv.includes('--force') ||
     machine.offlineMs >= startMs ||
