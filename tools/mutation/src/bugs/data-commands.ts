@@ -71,7 +71,7 @@ export const dataCommandBugs: readonly PlantedBug[] = [
     file: 'libs/fleet-ops/src/data/transfer.ts',
     find: 'from === to && failure',
     replace: 'from !== to && failure',
-    promise: ['docs/backups.md', 'the command chooses another machine'],
+    promise: ['docs/backups.md', '`data restore` goes on with another'],
     test: ['apps/fleetctl/test/data.test.ts', 'if the home has only just died'],
   },
   {

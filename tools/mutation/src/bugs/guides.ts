@@ -8,7 +8,7 @@ export const guideBugs: readonly PlantedBug[] = [
     file: 'libs/internal/rollout/src/planner/probation.ts',
     find: ', good: probation.fallback }',
     replace: ' }',
-    promise: ['docs/deploying.md', 'fails a watched revision'],
+    promise: ['docs/deploying.md', 'A watched revision fails as in rule 2'],
     test: ['libs/internal/rollout/test/update.test.ts', 'gives way to the last good revision'],
   },
   {
@@ -17,7 +17,7 @@ export const guideBugs: readonly PlantedBug[] = [
     file: 'libs/internal/rollout/src/planner/probation.ts',
     find: 'if (watched.length === 0)',
     replace: 'if (watched.length === 0 || good === undefined)',
-    promise: ['docs/deploying.md', 'also those of a first revision or a rollback'],
+    promise: ['docs/deploying.md', 'also those of a first revision or a `rollback`'],
     test: ['libs/internal/rollout/test/life.test.ts', 'a first revision that keeps crashing'],
   },
   {
@@ -26,7 +26,7 @@ export const guideBugs: readonly PlantedBug[] = [
     file: 'libs/internal/rollout/src/planner/probation.ts',
     find: ' && run?.restarts === 0',
     replace: '',
-    promise: ['docs/deploying.md', 'An instance that has crashed always needs the five minutes'],
+    promise: ['docs/deploying.md', 'one that has crashed must stay up for five minutes first'],
     test: ['libs/internal/rollout/test/life.test.ts', 'a pass between two crashes'],
   },
   {
@@ -44,7 +44,7 @@ export const guideBugs: readonly PlantedBug[] = [
     file: 'libs/internal/rollout/src/application.ts',
     find: 'number === good && needsManualRollback',
     replace: 'number !== good && needsManualRollback',
-    promise: ['docs/deploying.md', 'The cluster never returns by itself to a revision whose data or secrets'],
+    promise: ['docs/deploying.md', 'The cluster never returns by itself to a revision after a later one'],
     test: ['libs/internal/rollout/test/update.test.ts', 'but a failed update then halts'],
   },
   {
@@ -62,7 +62,7 @@ export const guideBugs: readonly PlantedBug[] = [
     file: 'libs/internal/rollout/src/planner/probation.ts',
     find: 'untried.length > 0 ?',
     replace: 'false ?',
-    promise: ['docs/deploying.md', 'while a changed unit is stopped and has never passed'],
+    promise: ['docs/deploying.md', 'If the unit has never passed, the next revision does not make this one good'],
     test: ['libs/internal/rollout/test/update.test.ts', 'is not good while its stopped units are untried'],
   },
   {

@@ -511,7 +511,7 @@ export const invariantBugs: readonly PlantedBug[] = [
     name: 'cut-run-forgotten',
     about: 'the leader does not store the beginning of a run',
     file: 'libs/internal/fleet/src/leader/jobs/job-runs.ts',
-    find: 'active: active.slice(0, machinesMax)',
+    find: 'active: judged',
     replace: 'active: []',
     promise: ['ARCHITECTURE.md', 'A run that was cut off is forgotten'],
     test: ['apps/fleetctl/test/jobs.test.ts', 'is interrupted by'],
