@@ -80,14 +80,15 @@ function checkRejected(observation: Observation, { newest }: ApplicationReport, 
   const wasKilled = ({ endMs, stopMs, status }: Process): boolean =>
     endMs !== undefined && stopMs === undefined && status !== 0
   const last = processes.findLast(({ unit, startMs }) => unit === failure.unit && startMs < atMs)
-  if ([...involved, ...(last ? [last] : [])].some((each) => each.isFaulty || wasKilled(each))) return
-  const isSlow = (each: Process, fromMs: number | undefined, toMs = nowMs): boolean =>
-    fromMs !== undefined && toMs - fromMs >= readyTimeoutMs(each)
-  // An instance that has yet to become ready keeps its deadline from the revision before.
+  // An instance that has yet to become ready keeps its deadline from the revision before, and the run before may have used it up.
   const previous =
     last && (last.readyMs ?? Infinity) > atMs - 5000
       ? processes.filter(({ unit, startMs }) => unit === last.unit && startMs < last.startMs).slice(-1)
       : []
+  if ([...involved, ...(last ? [last] : [])].some((each) => each.isFaulty || wasKilled(each))) return
+  if (previous.some((each) => wasKilled(each) && !each.isFaulty)) return
+  const isSlow = (each: Process, fromMs: number | undefined, toMs = nowMs): boolean =>
+    fromMs !== undefined && toMs - fromMs >= readyTimeoutMs(each)
   const stopsSlowly = [...involved, ...previous].some((each) =>
     isSlow(each, each.stopMs, each.endMs && each.endMs + 1000 * (each.flags.start ?? 0)),
   )
