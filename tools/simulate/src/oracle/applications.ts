@@ -16,9 +16,13 @@ export function checkSavedTogether({ foldersOf, report }: Observation, units: re
 
 /** @param subject the words that say what the advice is for */
 export function checkAdvice(observation: Observation, subject: readonly string[], advice: string): void {
+  // The data of a destroyed application goes by the name of its last unit, whichever application takes it over.
+  const exists = (folder: string): boolean =>
+    observation.commands.findLast(({ name, argv, exit }) => argv.includes(folder) && (name !== 'destroy' || exit === 0))
+      ?.name !== 'destroy'
   const changing = /fleetctl (?:move|data restore|data remove|destroy|stop|restart|rollback) ([\w@./-]+)/g
   for (const [command, target = ''] of advice.matchAll(changing))
-    if (areApart(foldersNamedBy(observation, subject), foldersNamedBy(observation, [target])))
+    if (areApart(foldersNamedBy(observation, subject), foldersNamedBy(observation, [target]).filter(exists)))
       observation.report('data', 'advice-for-other-application', `the advice for "${subject.join(' ')}" is: ${command}`)
 }
 
@@ -32,10 +36,16 @@ export async function watchOtherApplications(observation: Observation, argv: rea
   const isOther = (unit: string): boolean => areApart(named, foldersOf(unit))
   if (!processes.some(({ unit }) => isOther(unit))) return async () => undefined
   const read = async () => {
-    const [applications = [], data] = await Promise.all([queryJson(observation, 'list-apps'), queryData(observation)])
+    const [applications = [], reboots = [], data] = await Promise.all([
+      queryJson(observation, 'list-apps'),
+      queryJson(observation, 'reboot'),
+      queryData(observation),
+    ])
     const others = applications.filter(({ name }) => areApart(named, [`${name}/`]))
     const entries = data.filter(({ units }) => units.length > 0 && units.every(isOther))
-    const isBusy = others.some((each) => isUpdating(each) || each.groups.some(({ steps }) => steps > 0))
+    // A remedy may let a series of reboots go on, which then moves the units of all applications.
+    const isBusy =
+      reboots.length > 0 || others.some((each) => isUpdating(each) || each.groups.some(({ steps }) => steps > 0))
     const facts = [
       ...others.map(({ name, wanted }) => `${name} ${wanted}`),
       ...entries.map(({ name, machine }) => `${name} ${machine}`),

@@ -55,6 +55,8 @@ export async function checkFormerHomes(observation: Observation): Promise<void> 
   for (const old of processes) {
     const [machine, { stopMs }] = [findMachine(observation, old.machine), old]
     if (stopMs === undefined || !isConnected(observation, machine) || (machine?.disconnectedMs ?? 0) > stopMs) continue
+    // The new home stops its instance too, for a backup.
+    if (old.isPaused) continue
     const restored = processes.find(
       (each) => areTwins(old, each) && each.startMs > old.startMs && each.startMs < stopMs,
     )
