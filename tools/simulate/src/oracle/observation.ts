@@ -165,9 +165,12 @@ export const coversUnit = ({ foldersOf }: Observation, command: Command, unit: s
   foldersOf(unit).some((folder) => command.argv.includes(folder) || command.argv.includes(`${folder}password`))
 
 /** Whether the command names the unit's folder, or any unit in it, which may be a companion. */
-export const isInFolderOf = ({ foldersOf }: Observation, { argv }: Command, unit: string): boolean =>
+export const isInFolderOf = ({ foldersOf }: Observation, { argv }: Pick<Command, 'argv'>, unit: string): boolean =>
   argv
-    .flatMap((word) => [...foldersOf(word.replace('-volume', '')), word.replace('-data-home.service', '/')])
+    .flatMap((word) => [
+      ...foldersOf(word.replace('-volume', '')),
+      word.replace(/-(data-home|default-network)\.service/, '/'),
+    ])
     .some((folder) => foldersOf(unit).includes(folder))
 
 /** Whether the command covers the unit, or one to which its text ties it. */

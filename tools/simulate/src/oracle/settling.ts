@@ -2,10 +2,11 @@
 
 import { type ClusterProblem, withUnitProblems } from '@cluster/fleet-ops/internal'
 import { splitWords } from '../operator/script.ts'
+import { readSetting } from '../operator/unit-files.ts'
 import { checkAgreement } from './agreement.ts'
 import { checkAdvice } from './applications.ts'
 import { checkTransfersEnd } from './backups.ts'
-import { isConnected, lastChangeMs, type Operator, readyTimeoutMs } from './observation.ts'
+import { isConnected, isInFolderOf, lastChangeMs, type Operator, readyTimeoutMs } from './observation.ts'
 import { isTransferring, isUpdating, queryData, queryJson } from './outputs.ts'
 import { checkFormerHomes } from './silent-homes.ts'
 
@@ -132,7 +133,7 @@ const explaining = /^(status|why|list-\S+|engine|brake$|reboot$|store$|journal|e
 
 /**
  * The operator corrects no cause that a refusal names: neither the files of a halted update, nor the labels without
- * which the revision of a rollback fits on no machine.
+ * which the revision of a rollback, or a unit that is to move, fits on no machine.
  */
 async function isRightlyRefused(operator: Operator, line: string): Promise<boolean> {
   const [name, ...words] = splitWords(line)
@@ -140,6 +141,13 @@ async function isRightlyRefused(operator: Operator, line: string): Promise<boole
     const isAccepted = async (...flags: string[]) =>
       (await operator.wait(operator.query([name, '--dry-run', ...flags, ...words]))).exit === 0
     return !(await isAccepted()) && (await isAccepted('--force'))
+  }
+  if (name === 'move') {
+    const needsLabel = operator.processes.some(
+      ({ unit, text }) =>
+        readSetting(text, 'MachineMetadata') !== undefined && isInFolderOf(operator, { argv: words }, unit),
+    )
+    return needsLabel && (await operator.wait(operator.query([name, '--dry-run', ...words]))).exit === 1
   }
   if (name !== 'apply') return false
   const plan = await operator.wait(queryJson(operator, 'diff', ...words.slice(-1)))
