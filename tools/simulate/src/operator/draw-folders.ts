@@ -312,7 +312,7 @@ export function drawEdit(draw: Draw, folder: Folder, all: readonly Folder[], ver
     [kind === 'job' ? 2 : 0, edit(`version=${version} work=${pick(1, 40)}`)],
     [
       target.settings.includes('StateDirectory=') ? 1 : 0,
-      edit(`StateDirectory=data${version}${path.includes('@') ? '-%i' : ''}`),
+      edit(`StateDirectory=${stemOf(path)}-data${version}${path.includes('@') ? '-%i' : ''}`),
     ],
     [isReferenced ? 0 : 2, () => moveTo(path.replace(/\d*(?=@?\.)/, `${version}`))],
     [

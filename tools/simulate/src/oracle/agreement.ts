@@ -185,7 +185,11 @@ function checkApplications(observation: Observation, { status, units, files, lis
       // An update does not wait until a unit that is only loaded has its new file.
       const isNotAwaited =
         trouble?.kind === 'outdated' && files.some((each) => each.unit === unit && each.targetState === 'loaded')
-      if (trouble !== undefined && !isNotAwaited && exit === 0 && state === 'done')
+      // A forgotten machine that has just returned has yet to publish the states of its global units.
+      const hasJustReturned =
+        trouble?.kind === 'not-loaded' &&
+        commandsSince(observation, observation.nowMs() - 1000, 'machine forget').length > 0
+      if (trouble !== undefined && !isNotAwaited && !hasJustReturned && exit === 0 && state === 'done')
         report(
           'agreement',
           isSkipped(observation, unit) ? 'skipped-service' : `application-hides-${trouble.kind}`,

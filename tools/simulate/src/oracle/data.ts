@@ -74,7 +74,10 @@ export function createDataCheck() {
     else if (recreation !== undefined && writer.startMs < recreation.startMs && !isUnawareRestart(observation, process))
       observation.report('data', 'start-before-restore', `${unit} starts on ${machine} without its snapshot`)
     else if (found === '' && data.emptiedMs !== undefined) {
-      if (!wasDeleted(observation, writer)) checkEmptyStart(observation, process, data.emptiedMs)
+      // A place that is newer than the restored snapshot is empty in it.
+      const isInNoSnapshot =
+        restore !== undefined && !observation.snapshots.some(({ places }) => places.has(data.place))
+      if (!isInNoSnapshot && !wasDeleted(observation, writer)) checkEmptyStart(observation, process, data.emptiedMs)
     } else if (hasAllWrites) checkFormat(observation, process, writer)
     else checkConsent(observation, process, writer, homedMs.get(key) ?? 0)
   }

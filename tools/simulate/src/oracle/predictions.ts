@@ -1,5 +1,6 @@
 /** Asks for a prediction in a cluster at rest, makes the change, and compares the machines with the prediction. */
 import { match, P } from 'ts-pattern'
+import { stemOf } from '../operator/unit-files.ts'
 import { findMachine, type Operator } from './observation.ts'
 import { type Move, queryApplication, queryJson } from './outputs.ts'
 import { waitForRest } from './settling.ts'
@@ -84,6 +85,12 @@ async function verifyMoves(
     const actual = placesOf(unit).find((place) => !from.includes(place))
     // A unit whose destination is declared an estimate must move all the same.
     if (expected === actual || (move?.dependsOn !== undefined && actual !== undefined)) continue
+    // A rebalance leaves a job alone that its timer has started since the preview, and says so.
+    const hasBegunRun = operator.processes.some(
+      (each) =>
+        each.isJob && each.startMs >= beganMs && stemOf(each.unit) === stemOf(unit) && from.includes(each.machine),
+    )
+    if (kind === 'rebalance' && actual === undefined && hasBegunRun) continue
     // The brake lets the units of the first lost machine go, if the engine notices that loss by itself.
     const mayGoFirst = prediction.held?.some((each) => each.unit === unit && each.dependsOn === 'order-of-losses')
     // It then holds the units of the other machines. If those have none, the events must show that order.

@@ -73,6 +73,8 @@ export function checkWork(observation: Observation, process: Process): void {
     isOverdue &&
     !isOutdated(process, named(0, 'apply').at(-1)) &&
     named(startMs, ...updates, 'move').length === 0 &&
+    // The request of a restart outlasts its interrupted command.
+    named(0, 'restart').at(-1)?.exit !== 130 &&
     // `--leave-data` gives up the data of all companions, and with it their replay.
     !commandsSince(observation, startMs, 'move').some(
       (each) => each.argv.includes('--leave-data') && isInFolderOf(observation, each, unit),
