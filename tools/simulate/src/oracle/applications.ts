@@ -17,9 +17,16 @@ export function checkSavedTogether({ foldersOf, report }: Observation, units: re
 /** @param subject the words that say what the advice is for */
 export function checkAdvice(observation: Observation, subject: readonly string[], advice: string): void {
   // The data of a destroyed application goes by the name of its last unit, whichever application takes it over.
-  const exists = (folder: string): boolean =>
-    observation.commands.findLast(({ name, argv, exit }) => argv.includes(folder) && (name !== 'destroy' || exit === 0))
-      ?.name !== 'destroy'
+  const exists = (folder: string): boolean => {
+    const destroy = observation.commands.findLast(
+      ({ name, argv, exit }) => name === 'destroy' && exit === 0 && argv.includes(folder),
+    )
+    return (
+      observation.processes.some(
+        ({ unit, endMs = Infinity }) => observation.foldersOf(unit).includes(folder) && endMs > (destroy?.endMs ?? 0),
+      ) || destroy === undefined
+    )
+  }
   const changing = /fleetctl (?:move|data restore|data remove|destroy|stop|restart|rollback) ([\w@./-]+)/g
   for (const [command, target = ''] of advice.matchAll(changing))
     if (areApart(foldersNamedBy(observation, subject), foldersNamedBy(observation, [target]).filter(exists)))

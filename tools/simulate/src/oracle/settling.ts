@@ -142,12 +142,12 @@ async function isRightlyRefused(operator: Operator, line: string): Promise<boole
       (await operator.wait(operator.query([name, '--dry-run', ...flags, ...words]))).exit === 0
     return !(await isAccepted()) && (await isAccepted('--force'))
   }
-  if (name === 'move') {
+  if (name === 'move' || line.startsWith('data restore')) {
     const needsLabel = operator.processes.some(
       ({ unit, text }) =>
         readSetting(text, 'MachineMetadata') !== undefined && isInFolderOf(operator, { argv: words }, unit),
     )
-    return needsLabel && (await operator.wait(operator.query([name, '--dry-run', ...words]))).exit === 1
+    return needsLabel && (await operator.wait(operator.query([...splitWords(line), '--dry-run']))).exit === 1
   }
   if (name !== 'apply') return false
   const plan = await operator.wait(queryJson(operator, 'diff', ...words.slice(-1)))
