@@ -157,6 +157,8 @@ export class Connection {
         resolve(session)
       }
       session.on('connect', (_, socket) => {
+        // After a TLS alert, such as for an expired client certificate, the session waits for this before it reports its end.
+        socket.once('error', () => socket.destroy())
         session.setLocalWindowSize(windowSizeBytes)
         this.#address = session.socket.remoteAddress
         if (serverOwners === undefined || socketPath !== undefined || url.startsWith('https:')) onVerified()
