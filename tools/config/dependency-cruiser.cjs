@@ -154,7 +154,7 @@ module.exports = {
           // The file in the data directory that records a forced start; the replica gets it as a port.
           '^libs/replica/src/force-marker\\.ts$',
           // The storage ports on disk.
-          '^libs/internal/trust/src/(trust-directory|trust-lock|trust-repair|history-files|joined-address)\\.ts$',
+          '^libs/internal/trust/src/(trust-directory|trust-lock|trust-repair|history-files|joined-address|etcd-access)\\.ts$',
           // What observes and changes the machine, and two users of pure parts of daemon. The plans are under the rule.
           '^libs/internal/machine-setup/src/(system/|(fleet-conf|refusal)\\.ts$)',
           // The files on disk, and the connection that fleetctl and a Node program open.

@@ -28,10 +28,13 @@ const scenarios = (name, names, store, needs = []) => ({
   env: store && { CLUSTER_LAB_STORE: store },
 })
 
+/** `CLUSTER_LAB_STORE=etcd-v3` runs any suite of the package on a real etcd. */
+const storeNeeds = process.env.CLUSTER_LAB_STORE === 'etcd-v3' ? ['etcd35'] : []
+
 /** A file that installs the package on machines of its own. */
 const installed = (name, ...roots) => ({
   name,
-  needs: ['package', ...roots.map((root) => `rootfs-${root}`)],
+  needs: ['package', ...roots.map((root) => `rootfs-${root}`), ...storeNeeds],
   files: labFiles('e2e-install', name),
 })
 
@@ -54,6 +57,14 @@ const onDebian13 = (suite, title) => ({
   name: `debian13-${suite.name}`,
   needs: suite.needs.map((need) => need.replace('rootfs-', 'rootfs-trixie-')),
   env: { ...suite.env, CLUSTER_LAB_SUITE: 'trixie' },
+})
+
+/** With the members' store in a real etcd. */
+const onEtcd = (suite) => ({
+  ...suite,
+  name: `on-etcd-${suite.name}`,
+  needs: [...suite.needs, 'etcd35'],
+  env: { CLUSTER_LAB_STORE: 'etcd-v3' },
 })
 
 /** The scenarios of `local-images` that depend on the container engine. */
@@ -221,6 +232,10 @@ export const systemSuites = [
       ...systemFiles('tools/vectors', 'etcd-v3-deviations'),
     ],
   },
+  { name: 'on-etcd', needs: ['etcd35'], files: systemFiles('tools/lab', 'on-etcd') },
+  onEtcd({ name: 'stolen-agent', needs: [], files: ['tools/lab/test/stolen-agent.test.ts'] }),
+  onEtcd(installed('deploying', 'shop')),
+  { ...installed('moving-to-etcd'), needs: ['package', 'rootfs-containers', 'etcd35'] },
   {
     // Some of these tests give a command only one second.
     name: 'etcd-e2e',

@@ -57,7 +57,7 @@ const asking: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** These change local files. The tests that have such files call `expectNoChangeUnconfirmed`. */
-const askingLocally = ['cluster restore', 'cluster rejoin', 'cluster recover', 'context delete']
+const askingLocally = ['cluster migrate', 'cluster restore', 'cluster rejoin', 'cluster recover', 'context delete']
 
 const neverAsking: Readonly<Record<string, readonly string[]>> = {
   'it only reads': [

@@ -64,14 +64,14 @@ export async function openFaultyCluster() {
       ),
   }
   const cluster = await createTestCluster({
+    logOf: () => [],
     machines: [0, 1, 2, 3].map((index) => ({
       hostName: `m${index + 1}`,
       config: { isAgent: index === 3 },
       ports: {
-        ...(index === 3 ? { remoteStore: { list: () => ports.listOnAgent() } } : { store }),
+        ...(index === 3 ? { store: { list: () => ports.listOnAgent() } } : { store }),
         certificates: () => ports.certificates(),
         storeConflicts: async () => ports.conflicts,
-        readLog: async function* () {},
       },
     })),
   })

@@ -35,7 +35,7 @@ export async function openFourClients({ machines, members, hasBrake }: Layout) {
       hostName: `m${index}`,
       metadata: { zone: index === machines ? 'z1' : `z${index % 2}`, disk: index === machines - 1 ? 'hdd' : 'ssd' },
       capacity: { memory: 16 * 2 ** 30, cpu: 400 },
-      ports: members === 0 ? {} : { remoteStore: { list } },
+      ports: members === 0 ? {} : { store: { list } },
     })),
   })
   const { client, clock } = cluster

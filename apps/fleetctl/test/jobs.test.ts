@@ -13,7 +13,7 @@ type Files = Readonly<Record<string, string | undefined>>
 
 /** A cluster in which each run of the job lasts until the test ends it. */
 async function withJob(job: string, files: Files) {
-  const world = await createWorld([])
+  const world = await createWorld()
   const write = (changes: Files): void => {
     for (const [path, text] of Object.entries(changes))
       if (text === undefined) world.files.delete(path)

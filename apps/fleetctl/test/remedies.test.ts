@@ -921,7 +921,7 @@ it('status and engine name the pause of a move to another store at once, and do 
   await faulty.cluster.clock.advance(100)
   const pause = { key, version: 999, clusterVersion: 1, cause: 'migration' }
   expect(await readProblems(faulty)).toMatchObject([
-    { code: 'engines-paused', pause, remedy: { command: 'kvctl migrate --finish OLD NEW' } },
+    { code: 'engines-paused', pause, remedy: { command: 'fleetctl cluster migrate --finish' } },
   ])
   const { exit, stdout } = await faulty.fleetctlOn(0, ['engine', '--output', 'json'])
   expect([exit, JSON.parse(stdout)]).toEqual([1, { machine: null, pause }])

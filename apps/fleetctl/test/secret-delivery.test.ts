@@ -12,11 +12,12 @@ const unit = (fleet: string): string =>
 type MachineOptions = Exclude<TestClusterOptions['machines'], number | undefined>[number]
 
 /** Three machines, of which the first leads, with the secret `shop/pw`. */
-async function openShop(more: readonly Partial<MachineOptions>[] = []) {
+async function openShop(more: readonly Partial<MachineOptions>[] = [], logLine?: string) {
   const cluster = await createTestCluster({
     // Frequent heartbeats would take most of the processor time of a test that waits.
     config: { agentTtlSeconds: 15, engineIntervalMs: 3000 },
     machines: machines.map((machine, at) => ({ ...machine, ...more[at] })),
+    logOf: logLine === undefined ? undefined : () => [{ timeMs: 1, message: logLine }],
   })
   onTestFinished(() => cluster[Symbol.asyncDispose]())
   const world = worldAround(cluster)
@@ -225,10 +226,7 @@ it("a text that names another application's set gets no grant", async () => {
 })
 
 it('no value reaches the store through a log tail, a health check or the journal, also after a restart of fleetd', async () => {
-  const readLog = async function* () {
-    yield { unit: 'db.service', timeMs: 1, message: 'login with first-value' }
-  }
-  const { world, cluster, apply, run } = await openShop([{ ports: { readLog } }, { ports: { readLog } }])
+  const { world, cluster, apply, run } = await openShop([], 'login with first-value')
   await apply({
     'db.service': `Secret=pw\nMachineID=${ids[1]}\nHealthCheck=exec /bin/check\nHealthIntervalSec=1\n[Service]\nRestart=no`,
   })
@@ -351,10 +349,7 @@ it('a machine gets only the secrets that its unit names, and keeps them while fl
 })
 
 it('the journal masks a new value, and also the one that it has replaced', async () => {
-  const readLog = async function* () {
-    yield { unit: 'db.service', timeMs: 1, message: 'from first-value to second-value' }
-  }
-  const { world, apply, succeed } = await openShop([{ ports: { readLog } }, { ports: { readLog } }])
+  const { world, apply, succeed } = await openShop([], 'from first-value to second-value')
   await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}` })
   expect(await succeed('journal db')).toContain('from [secret] to second-value')
   for (const value of ['second-value', 'third-value']) {

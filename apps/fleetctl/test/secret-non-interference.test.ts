@@ -32,14 +32,12 @@ async function observe(password: string): Promise<Readonly<Record<string, string
   const show = (where: string, what: unknown): void => {
     shown[where] = `${shown[where] ?? ''}${typeof what === 'string' ? what : JSON.stringify(what)}\n`
   }
-  const ports: Pick<FleetOptions, 'readLog' | 'audit'> = {
-    audit: (entry) => show('audit', entry),
-    async *readLog({ unit }) {
-      if (unit === 'blog.service') yield { unit, timeMs: 1, message: `${guesses} ${short} ${long}` }
-      else for (const message of printed) yield { unit, timeMs: 1, message, program: password }
-    },
-  }
-  await using cluster = await createTestCluster({ machines: [{ ports }, { ports }] })
+  const ports: Pick<FleetOptions, 'audit'> = { audit: (entry) => show('audit', entry) }
+  const logOf = (unit: string) =>
+    unit === 'blog.service'
+      ? [{ timeMs: 1, message: `${guesses} ${short} ${long}` }]
+      : printed.map((message) => ({ timeMs: 1, message, program: password }))
+  await using cluster = await createTestCluster({ machines: [{ ports }, { ports }], logOf })
   const world = worldAround(cluster)
   const type = async (line: string, stdin = '') => show(line, await fleetctlIn(world, line.split(' '), { stdin }))
   const isCiphertext = (key: string): boolean =>

@@ -92,7 +92,7 @@ async function deployed(files: Readonly<Record<string, string>> = {}, machines?:
   return { ...shop, key }
 }
 
-const remedyIn = (output: string): string => [...output.matchAll(/fleetctl (.*?)(?: < \w+)?$/gm)][0]?.[1] ?? ''
+const remedyIn = (output: string): string => [...output.matchAll(/fleetctl (?!logs )(.*?)(?: < \w+)?$/gm)][0]?.[1] ?? ''
 
 function revisionOf(files: Readonly<Record<string, string>>) {
   const built = buildRevision({ name: 'shop', files: createSourceTree(files), cluster: new Map() })

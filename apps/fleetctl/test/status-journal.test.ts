@@ -28,8 +28,8 @@ async function cluster(log?: readonly FleetLogLine[]): Promise<World> {
 }
 
 const log = [
-  { timeMs: Date.UTC(2026, 0, 2, 3, 4, 5), message: 'ready', program: 'b', pid: 7 },
-  { timeMs: Date.UTC(2026, 0, 2, 3, 4, 6), message: 'hello', program: 'b', pid: 7 },
+  { timeMs: Date.UTC(2019, 0, 2, 3, 4, 5), message: 'ready', program: 'b', pid: 7 },
+  { timeMs: Date.UTC(2019, 0, 2, 3, 4, 6), message: 'hello', program: 'b', pid: 7 },
 ]
 
 const readOnlyCluster = readOnlyWorld(cluster)

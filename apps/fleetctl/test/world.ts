@@ -40,7 +40,8 @@ export async function createWorld(log?: readonly FleetLogLine[]): Promise<World>
   const cluster = await createTestCluster({
     // Frequent heartbeats would take most of the processor time of a test that waits.
     config: { agentTtlSeconds: 30, engineIntervalMs: 6000 },
-    machines: machines.map((machine) => ({ ...machine, ports: log && { readLog: logReaderOf(log) } })),
+    machines,
+    logOf: log && (() => log),
   })
   onTestFinished(async () => {
     if (!sharedClusters.has(cluster)) await cluster[Symbol.asyncDispose]()
@@ -93,11 +94,6 @@ export function worldAround(cluster: TestCluster, client = cluster.client): Worl
   }
   return { ...createComputer(), cluster, api, openFleet, meanwhile: undefined }
 }
-
-const logReaderOf = (log: readonly FleetLogLine[]) =>
-  async function* ({ unit, lines }: { readonly unit: string; readonly lines: number }) {
-    yield* log.slice(-lines).map((line) => ({ ...line, unit }))
-  }
 
 /** A world whose computer has these files, by path. */
 export async function worldWith(files: Readonly<Record<string, string>>): Promise<World> {

@@ -14,39 +14,21 @@ import {
   isSystemdShuttingDown,
 } from '@cluster/daemon'
 import { zoneFilePath } from '@cluster/dns'
-import { createFleet, type Fleet, type StoreMembers, watchProbeIntervalMs } from '@cluster/fleet'
+import { createFleet, type Fleet } from '@cluster/fleet'
 import { withConsole } from '@cluster/fleet-api'
 import { createFileSetDirectory, createSecretSetDirectory } from '@cluster/fs'
-import { defaultCrlFileForCa, probeTcpAnswer, readReloadableTlsFiles, withGzip } from '@cluster/http'
-import type { Kv } from '@cluster/kv'
-import { connectEtcd } from '@cluster/kv-client'
-import { splitApiPrefix, withApiPrefix } from '@cluster/kv-client/internal'
-import type { StoreDump, StoreMembersApi } from '@cluster/kv-server/internal'
-import { trustFiles } from '@cluster/machine-setup'
+import { probeTcpAnswer, withGzip } from '@cluster/http'
 import { describeError, type Logger, systemClock, systemRandom } from '@cluster/prelude'
 import { architectureKey } from '@cluster/scheduler/internal'
-import {
-  createProcessStreamPorts,
-  processFileSetsDirectory,
-  processSecretSetsDirectory,
-  readProcessJournal,
-} from '@cluster/supervisor'
-import {
-  type DbusUnitManager,
-  openDbusUnitManager,
-  readJournal,
-  scanJournal,
-  stopOrphanedContainers,
-} from '@cluster/systemd'
-import type { FencedStore } from '@cluster/trust'
+import { createProcessStreamPorts, processFileSetsDirectory, processSecretSetsDirectory } from '@cluster/supervisor'
+import { type DbusUnitManager, openDbusUnitManager, scanJournal, stopOrphanedContainers } from '@cluster/systemd'
 import { fileSetsDirectory, secretSetsDirectory } from '@cluster/unit-file/internal'
 import type { ProbingUnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
 import { readCapacity } from './capacity.ts'
 import { createClusterInfoReader } from './cluster-info.ts'
-import { type FleetdConfig, rescheduleBrakePolicy, usesLocalStore } from './config.ts'
+import { type FleetdConfig, isMember, recordPath, rescheduleBrakePolicy } from './config.ts'
 import { chooseConsoleSite } from './console-site.ts'
-import type { EmbeddedStoreOptions } from './embedded-store.ts'
 import { createHealthProber } from './health-prober.ts'
 import { chooseLargeFiles } from './large-files.ts'
 import { type ActivatedSockets, chooseListeners, openActivatedSockets, serveApi } from './listeners.ts'
@@ -54,12 +36,11 @@ import { type MachineAddress, openMachineAddress } from './machine-address.ts'
 import { chooseMachineId, readHostId } from './machine-id.ts'
 import { openMachineKey } from './machine-key.ts'
 import { hasAgentRole } from './machine-role.ts'
-import type { OverlayOptions } from './overlay.ts'
-import { writeProbe } from './probe-write.ts'
 import { openProcessSupervisor } from './process-units.ts'
 import { chooseBootId, chooseRebooter, rebootSettings, serveFleetLock } from './reboots.ts'
 import { createCheckpointFile, createDurableFile, createPrivateDurableFile } from './record-file.ts'
-import { type StoreUpstream, serveStoreSocket } from './store-socket.ts'
+import { openStore } from './store.ts'
+import { serveStoreSocket } from './store-socket.ts'
 import { version } from './version.ts'
 
 /** The parts of the process environment that fleetd uses. */
@@ -104,7 +85,7 @@ async function startFleetd(
     gate.setObstacle('address', reason)
     void notifier.status(reason?.message ?? '')
   }
-  const reachesStore = trustModule && given.storeDir === '' ? () => trustModule.reachesMember(given) : undefined
+  const reachesStore = trustModule && !isMember(given) ? () => trustModule.reachesMember(given) : undefined
   const address = await openMachineAddress(given, { reachesStore, onWait, clock, log }, signal)
   const config = { ...(trustModule?.withTrustDirTlsDefaults(given) ?? given), publicIp: address.current().publicIp }
   const listeners = chooseListeners(config, process)
@@ -142,11 +123,18 @@ async function startFleetd(
   const onObstacle = (reason: unknown): void => gate.setObstacle('store', reason)
   let checkStoreAccess: (() => void) | undefined
   const onMemberChange = (): void => checkStoreAccess?.()
-  const opening = openKv(
-    config,
-    { ...wiring, machine: id, programFolder, metrics, onObstacle, sourceAddress, fenced, guard: history?.guard },
+  const guard = history?.guard
+  const opening = openStore(config, {
+    ...wiring,
+    machine: id,
+    programFolder,
+    metrics,
+    onObstacle,
     onMemberChange,
-  )
+    sourceAddress,
+    fenced,
+    guard,
+  })
   const [store] = await Promise.all([opening, trust?.renewUntil(opening)])
   const { kv, failed } = store
   // First, because the CA forgets that the store is a restored one.
@@ -213,16 +201,11 @@ async function startFleetd(
       config.unitManager === 'systemd'
         ? createDataJobs([globalThis.process.execPath, join(programFolder, 'fleet-data.cjs')])
         : undefined,
-    ...(historyPorts ?? { storeId: store.id }),
+    ...(historyPorts ?? { storeId: store.id, storeGeneration: store.generation }),
     store: store.members,
-    remoteStore: store.remoteMembers,
     certificates: certified?.certificates,
     authority: certified?.authority,
     clusterInfo: createClusterInfoReader(config, store.listPeers),
-    readLog: (query) =>
-      config.unitManager === 'process'
-        ? readProcessJournal({ ...query, directory: config.processDir })
-        : readJournal(query),
     streamPorts:
       config.unitManager === 'process'
         ? createProcessStreamPorts(config.processDir, units)
@@ -286,10 +269,6 @@ async function startFleetd(
   }
 }
 
-/** The file with the state that must survive a crash of fleetd. It is kept next to the unit files. */
-const recordPath = ({ unitManager, processDir, unitsDirectory }: FleetdConfig): string =>
-  unitManager === 'process' ? join(processDir, 'fleetd.json') : join(unitsDirectory, '..', 'fleetd.json')
-
 /** The package creates this file while it is being removed. fleetd then hands its units over as in a shutdown. */
 const removalMarkPath = (config: FleetdConfig): string => join(dirname(recordPath(config)), 'removing')
 
@@ -311,86 +290,6 @@ function openUnits(
     log,
     clock: systemClock,
   })
-}
-
-type OpenedKv = Partial<Pick<FencedStore, 'local' | 'hasLostLog'>> & {
-  readonly kv: Kv
-  /** The current addresses of the store's members. Empty for the embedded store. */
-  readonly addresses: () => readonly string[]
-  readonly external?: OverlayOptions['external']
-  readonly upstream: StoreUpstream
-  /** Rejects when the embedded store has failed permanently. It never settles for an external store. */
-  readonly failed: Promise<never>
-  /** The membership API of the store. Absent unless the store is embedded and has peers. */
-  readonly members?: StoreMembers | undefined
-  /** The members of a store that is not embedded. */
-  readonly remoteMembers?: Pick<StoreMembers, 'list' | 'probeDisks'> | undefined
-  /** Lists the same members from the local replica, without asking them for their state. */
-  readonly listPeers?: StoreMembersApi['list'] | undefined
-  /** The store's cluster ID, once it is known. */
-  readonly id: () => string | undefined
-  /** The content of the embedded store, for a backup. */
-  readonly dump?: (() => Promise<StoreDump>) | undefined
-}
-
-/** Opens the embedded store if `store_dir` is set, and otherwise connects to `etcd_servers`. */
-async function openKv(
-  config: FleetdConfig,
-  options: EmbeddedStoreOptions,
-  onMemberChange: () => void,
-): Promise<OpenedKv> {
-  const { guard, onClose, log } = options
-  if (config.storeDir !== '') {
-    // Imported lazily, because most machines do not embed the store.
-    const { openEmbeddedStore } = await import('./embedded-store.ts')
-    return { ...(await openEmbeddedStore(config, options)), addresses: () => [] }
-  }
-  const apiCrlFile = config.trustDir !== '' && config.etcdCafile === config.apiCafile ? config.apiCrlfile : ''
-  const tlsFiles = await readReloadableTlsFiles({
-    keyFile: config.etcdKeyfile || undefined,
-    certFile: config.etcdCertfile || undefined,
-    caFile: config.etcdCafile || undefined,
-    // A CRL is needed here, so that a revoked store member cannot keep telling this machine which units to run.
-    crlFile: config.etcdCrlfile || defaultCrlFileForCa(config.etcdCafile) || apiCrlFile || undefined,
-  })
-  const tls = { ...tlsFiles, sourceAddress: options.sourceAddress }
-  const apiPath = join(dirname(recordPath(config)), 'store-api')
-  // `etcd_servers` lists the members at the time this machine joined. All of them may have been replaced since, so the
-  // current list is saved.
-  const known = config.trustDir === '' ? undefined : createCheckpointFile(trustFiles(config.trustDir).storeMembers)
-  const access = {
-    usesLocalStore: usesLocalStore(config),
-    username: config.etcdUsername || undefined,
-    password: config.etcdPassword.reveal(),
-    tls,
-    requestTimeoutMs: config.etcdRequestTimeout * 1000,
-    probeMs: watchProbeIntervalMs(config.agentTtl),
-    clock: systemClock,
-    random: systemRandom,
-  }
-  const kv = connectEtcd({
-    ...access,
-    endpoints: config.etcdServers,
-    guard,
-    members: known && { before: await known.read(), keep: known.write },
-    memory: { path: apiPath, ...createCheckpointFile(apiPath) },
-    onMemberChange,
-    log,
-  })
-  onClose('store', () => kv.close())
-  return {
-    kv,
-    id: kv.clusterId,
-    addresses: kv.addresses,
-    external: {
-      api: kv.api,
-      isApiNamed: splitApiPrefix(config.etcdServers).api !== undefined,
-      connect: async (api) => connectEtcd({ ...access, endpoints: withApiPrefix(api, config.etcdServers) }),
-    },
-    remoteMembers: { list: kv.memberStates, probeDisks: () => writeProbe(kv, config.etcdKeyPrefix) },
-    upstream: { endpoints: kv.endpoints, tls, guard },
-    failed: new Promise(() => undefined),
-  }
 }
 
 /** The host name, metadata and capacity that this machine publishes. */

@@ -1,5 +1,6 @@
 /** The options of fleetd: all keys of the original fleet.conf, and our additions. Source: docs/rules/fleet.md §9. */
 
+import { join } from 'node:path'
 import { defaultSharedPrefixes, findSharedPrefixProblem } from '@cluster/auth/internal'
 import {
   booleanFlag,
@@ -56,7 +57,7 @@ const options = {
     help: 'run the store inside fleetd and keep its data in this directory, instead of using etcd_servers',
   }),
   storeListen: stringFlag({
-    help: 'HOST:PORT or https://HOST:PORT where the store in store_dir serves the etcd API; default: off',
+    help: 'HOST:PORT or https://HOST:PORT where a member, or the store in store_dir, serves the etcd API; default: off',
   }),
   agentSharedPrefixes: quotedListFlag({
     help: 'keys below which all agents may read and write; the same list on each member, and "" for none',
@@ -319,12 +320,12 @@ export function checkConfig({ values, sources }: Pick<Configuration<typeof optio
     )
   }
   const reserved = [createKeyspace(values.etcdKeyPrefix).prefix, defaultNetworkPrefix]
-  for (const prefix of storeDir === '' ? [] : values.agentSharedPrefixes) {
+  for (const prefix of storeDir === '' && !isMember(values) ? [] : values.agentSharedPrefixes) {
     const problem = findSharedPrefixProblem(prefix, reserved)
     if (problem !== undefined)
       throw badConfigError(`${at('agentSharedPrefixes')}: agent_shared_prefixes: ${problem}`, 'change the list')
   }
-  if (storeDir === '' && peers.length > 0) {
+  if (storeDir === '' && peers.length > 0 && (usesLocalStore(values) || storeListen === '')) {
     throw badConfigError(`${at('peers')}: peers needs store_dir`, 'set store_dir, for example to /var/lib/fleet/store')
   }
   if (trustDir === '' && peers.length > 0) {
@@ -337,7 +338,7 @@ export function checkConfig({ values, sources }: Pick<Configuration<typeof optio
     const both = `store_dir (${at('storeDir')}) and etcd_servers (${at('etcdServers')})`
     throw badConfigError(`${both} cannot be used together`, hint)
   }
-  if (storeDir === '' && storeListen !== '') {
+  if (storeDir === '' && storeListen !== '' && !isMember(values)) {
     throw badConfigError(`${at('storeListen')}: store_listen needs store_dir`, 'set store_dir, or remove store_listen')
   }
 }
@@ -345,6 +346,18 @@ export function checkConfig({ values, sources }: Pick<Configuration<typeof optio
 /** Whether `etcd_servers` is not set, so that fleetd uses the store of its own machine. */
 export const usesLocalStore = ({ etcdServers }: Pick<FleetdConfig, 'etcdServers'>): boolean =>
   etcdServers === options.etcdServers.default
+
+/** Whether this machine is a member of a cluster that "fleetctl cluster init" has made, wherever that has its store. */
+export const isMember = ({
+  trustDir,
+  storeDir,
+  peers,
+}: Pick<FleetdConfig, 'trustDir' | 'storeDir' | 'peers'>): boolean =>
+  trustDir !== '' && (storeDir !== '' || peers.length > 0)
+
+/** The file with the state that must survive a crash of fleetd. It is kept next to the unit files. */
+export const recordPath = ({ unitManager, processDir, unitsDirectory }: FleetdConfig): string =>
+  unitManager === 'process' ? join(processDir, 'fleetd.json') : join(unitsDirectory, '..', 'fleetd.json')
 
 /** A `daemon/bad-config` error. */
 export const badConfigError = (message: string, hint?: string) =>

@@ -1,11 +1,8 @@
 /** The store that runs inside fleetd (`store_dir`), optionally serving etcd's APIs. */
 
 import { join } from 'node:path'
-import { sharedPrefixPermissions } from '@cluster/auth/internal'
-import type { Metrics } from '@cluster/daemon'
-import { agentRights, createKeyspace, FleetError } from '@cluster/fleet'
+import { FleetError } from '@cluster/fleet'
 import { ensureDirectory } from '@cluster/fs'
-import type { HttpClient } from '@cluster/http'
 import {
   hasRaftLog,
   type MemberStore,
@@ -15,35 +12,19 @@ import {
   type StoreDump,
 } from '@cluster/kv-server/internal'
 import { isClusterError, systemClock } from '@cluster/prelude'
-import { defaultNetworkPrefix } from '@cluster/subnet/internal'
-import { createAgentAuthorizer } from '@cluster/trust'
+import { createAgentGate } from './agent-gate.ts'
 import type { FleetdConfig } from './config.ts'
 import {
   advertisedClientUrls,
   allowedHostHeaders,
   chooseStoreListener,
-  type LifecycleAndLoggers,
   loadListenerTlsOptions,
   parseListener,
 } from './listeners.ts'
 import { connectOtherMembers } from './other-members.ts'
 import { findOwnPeer, persistPeerUrls, resolveMembership, type StorePeers, withFleetdHint } from './store-peers.ts'
+import type { StoreOptions } from './store-port.ts'
 import { takeStoreRequest } from './store-request.ts'
-
-export type EmbeddedStoreOptions = LifecycleAndLoggers & {
-  readonly machine: string
-  /** The directory that contains the bundled worker file of the store. */
-  readonly programFolder: string
-  readonly metrics: Metrics
-  /** The source address of connections to the members. */
-  readonly sourceAddress?: string | undefined
-  /** Receives why the store has not opened yet, and `undefined` when that is over. */
-  readonly onObstacle?: ((reason: unknown) => void) | undefined
-  /** Closes the store at once. Its reason becomes the error of the start, or of `failed`. */
-  readonly fenced?: AbortSignal | undefined
-  /** Wraps the clients with which this machine reaches other members. */
-  readonly guard?: ((client: HttpClient) => HttpClient) | undefined
-}
 
 /** How long the store may take to open before fleetd looks for a reason, and how often it looks again. */
 const explainEveryMs = 3000
@@ -57,8 +38,8 @@ const v3RetentionMs = 300_000
  *
  * @throws FleetError `fleet/local-record` if the directory cannot be created; the errors of `openServer`
  */
-export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedStoreOptions) {
-  const { machine, programFolder, metrics, fenced, audit, log, onClose } = options
+export async function openEmbeddedStore(config: FleetdConfig, options: StoreOptions) {
+  const { machine, programFolder, metrics, fenced, log, onClose } = options
   // The daemon's signal only ends the start. The handover of units follows it, may take minutes, and needs the fallback.
   const closing = new AbortController()
   const { signal } = closing
@@ -85,9 +66,6 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   const peers =
     config.peers.length === 0 ? undefined : await storePeersOf(config, start.mayBootstrap, options.sourceAddress)
   const clientUrls = advertisedClientUrls(listen, config)
-  const fleetPrefix = createKeyspace(config.etcdKeyPrefix).prefix
-  const prefixes = { fleetPrefix, overlayPrefix: defaultNetworkPrefix }
-  const rights = [...agentRights, ...sharedPrefixPermissions(config.agentSharedPrefixes)]
   const open = async ({ onWait, onFatal }: OpenReplicaEvents): Promise<MemberStore> => {
     ensureStoreDirectory(directory)
     const ended = new AbortController()
@@ -95,7 +73,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
       ended.abort()
       onFatal(explain(error))
     }
-    const agents = createAgentAuthorizer({ rights, ...prefixes, clock, audit })
+    const agents = createAgentGate(config, options)
     const waiting = { log, clock, signal, onWait }
     // "fleetctl machine revoke" finds the store member of a machine by its name, which is the machine's ID.
     const { member, peerPort } = peers === undefined ? {} : await resolveMembership(config, machine, peers, waiting)
@@ -174,6 +152,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   const dump = () => dumpCurrent(store.local())
   return {
     kv: store.kv,
+    addresses: () => [],
     failed,
     local: store.local,
     id: () => store.local()?.branch(),

@@ -20,7 +20,7 @@ async function openCluster() {
     { machineId: testMachineId(0), notAfter: '2030-01-01T00:00:00.000Z', isOverdue: false },
   ])
   const { meter, text } = await createProcessMetrics()
-  const ports = { remoteStore: { list: async () => members }, certificates, meter }
+  const ports = { store: { list: async () => members }, certificates, meter }
   const cluster = await createTestCluster({ machines: [{ ports }, {}, { config: { isAgent: true } }] })
   const { cachedClient } = cluster.machine(0).fleet()
   if (cachedClient === undefined) throw new Error('a member has no cached client')

@@ -25,7 +25,7 @@ import {
 } from '@cluster/trust'
 import type { UnitManager } from '@cluster/unit-manager'
 import type { ApiGate } from './api-gate.ts'
-import type { FleetdConfig } from './config.ts'
+import { type FleetdConfig, isMember } from './config.ts'
 import type { LifecycleAndLoggers } from './listeners.ts'
 
 /** What a machine does so that it neither serves nor follows a store from the past. */
@@ -40,7 +40,7 @@ export type MachineHistory = {
   ) => Promise<Pick<FleetOptions, 'storeConflicts' | 'storeGeneration'>>
 }
 
-/** Undefined unless the store is one that "fleetctl cluster" has set up. */
+/** Undefined unless the store is one that "fleetctl cluster" has set up. A member on etcd has no copy that could be old. */
 export async function openMachineHistory(
   config: FleetdConfig,
   { machine, sourceAddress }: { readonly machine: string; readonly sourceAddress: string | undefined },
@@ -48,6 +48,7 @@ export async function openMachineHistory(
   { signal, onClose, log }: LifecycleAndLoggers,
 ): Promise<MachineHistory | undefined> {
   const { trustDir, storeDir, peerAddress } = config
+  if (storeDir === '' && isMember(config)) return undefined
   const urls = storeDir === '' ? config.etcdServers : [peerAddress]
   if (!urls.every((url) => url.startsWith('https://'))) return undefined
   const transport = createHistoryTransport(sourceAddress)

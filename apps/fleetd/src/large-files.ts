@@ -12,7 +12,7 @@ type Parts = Pick<TrustStoreParts, 'listPeers'> & {
   readonly dialer: Awaited<ReturnType<typeof openMemberDialer>> | undefined
 }
 
-/** `undefined` with an external store. */
+/** `undefined` in a classic cluster. */
 export function chooseLargeFiles(
   { storeDir, largeFilesQuota: quotaBytes }: FleetdConfig,
   { machine, fileSetsDirectory, dialer, listPeers }: Parts,
@@ -24,6 +24,6 @@ export function chooseLargeFiles(
     // On the file system of the file sets, whose free space it checks too.
     storage: createLargeFileDirectory(join(dirname(fileSetsDirectory), 'large-files')),
     peers: dialer && { list: dialer.listMembers, get: dialer.get },
-    member: storeDir === '' ? undefined : { listMembers, quotaBytes },
+    member: storeDir === '' && listPeers === undefined ? undefined : { listMembers, quotaBytes },
   }
 }

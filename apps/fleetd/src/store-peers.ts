@@ -76,7 +76,11 @@ export const readRememberedPeerUrls = async (paths: StorePaths): Promise<readonl
  * `peers`. If its data is deleted, it must find the other members instead of bootstrapping an empty store with their
  * cluster ID.
  */
-export async function persistPeerUrls(paths: StorePaths, members: StoreMembersApi, waiting: Waiting): Promise<void> {
+export async function persistPeerUrls(
+  paths: StorePaths,
+  members: Pick<StoreMembersApi, 'list'>,
+  waiting: Waiting,
+): Promise<void> {
   const { log, clock, signal } = waiting
   for (let written = ''; !signal.aborted; await clock.sleep(msUntilWholeSecond(clock.monotonicMs()), signal)) {
     const text = (await members.list()).map(({ peerUrls }) => `${peerUrls.join(' ')}\n`).join('')

@@ -7,6 +7,7 @@ import { removeMachineLeases } from '@cluster/flannel'
 import {
   awaitAgents,
   createKeyspace,
+  isMigrating,
   type Keyspace,
   linkPath,
   removeMachineRecords,
@@ -37,6 +38,7 @@ import {
   type JoinMember,
   openTrustManager,
   openTrustMember,
+  readEtcdCredentials,
   readTrustStatus,
   resolveTrustDirectoryPaths,
   type StoreContent,
@@ -44,7 +46,7 @@ import {
   TrustError,
 } from '@cluster/trust'
 import { certificatesOf, createAuthorityPort } from './authority.ts'
-import { badConfigError, type FleetdConfig } from './config.ts'
+import { badConfigError, type FleetdConfig, isMember } from './config.ts'
 import {
   advertisedClientUrls,
   allowedHostHeaders,
@@ -68,10 +70,10 @@ export function withTrustDirTlsDefaults(config: FleetdConfig): FleetdConfig {
   }
 }
 
-/** The parts of an open store that the CA uses. Only a member has `members` and `dump`. */
+/** The parts of an open store that the CA uses. Only a member has `listPeers` and `dump`. */
 export type TrustStoreParts = {
   readonly kv: Kv
-  readonly members?: Pick<StoreMembers, 'list'> | undefined
+  readonly members?: Pick<StoreMembers, 'list' | 'remove'> | undefined
   readonly listPeers?: StoreMembersApi['list'] | undefined
   readonly dump?: (() => Promise<StoreContent>) | undefined
 }
@@ -163,7 +165,12 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
       if (member)
         handlers.join = createJoinHandler({
           authority: member.authority,
-          listMembers: () => listMembers(store),
+          listMembers: () => listMembers(store, parts),
+          isMigrating: () => isMigrating(kv, keyspace),
+          etcd:
+            config.storeDir === ''
+              ? { servers: config.etcdServers, readCredentials: () => readEtcdCredentials(config.trustDir) }
+              : undefined,
           clock,
           audit,
         })
@@ -179,12 +186,12 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
 /** The client URLs of the other members, from the configuration and from the lists that earlier runs have saved. */
 async function knownMemberUrls(config: FleetdConfig): Promise<readonly string[]> {
   const { storeDir, trustDir, etcdServers, peers, peerAddress } = config
-  const path = storeDir === '' ? trustFiles(trustDir).storeMembers : filesBesideStore(storeDir, trustDir).peers
+  const path = isMember(config) ? filesBesideStore(storeDir, trustDir).peers : trustFiles(trustDir).storeMembers
   const saved = (await readFile(path, 'utf8').catch(() => '')).split(/\s+/)
-  const urls = [...saved, ...(storeDir === '' ? splitApiPrefix(etcdServers).endpoints : peers)].filter(
+  const urls = [...saved, ...(isMember(config) ? peers : splitApiPrefix(etcdServers).endpoints)].filter(
     (url) => url.startsWith('https://') && url !== peerAddress,
   )
-  return storeDir === '' ? urls : urls.map((url) => siblingUrl(url, 'peer', 'client'))
+  return isMember(config) ? urls.map((url) => siblingUrl(url, 'peer', 'client')) : urls
 }
 
 /** Whether one of the known members accepts a connection. */
@@ -203,7 +210,8 @@ const readerOf = (url: string, { trustDir }: FleetdConfig, guard: EtcdConnectOpt
   },
 })
 
-const backupDirectory = ({ backupDir, storeDir }: FleetdConfig): string => backupDir || resolve(storeDir, '../backups')
+const backupDirectory = ({ backupDir, storeDir, trustDir }: FleetdConfig): string =>
+  backupDir || resolve(storeDir || trustDir, '../backups')
 
 const clusterMachines = (kv: Kv, keyspace: Keyspace, config: FleetdConfig): ClusterMachines => ({
   async listPresent(signal) {
@@ -228,10 +236,18 @@ const clusterMachines = (kv: Kv, keyspace: Keyspace, config: FleetdConfig): Clus
   },
 })
 
-async function listMembers({ members, listPeers }: TrustStoreParts): Promise<readonly JoinMember[]> {
-  const [states = [], listed = []] = await Promise.all([members?.list(), listPeers?.()])
+async function listMembers(
+  { members, listPeers }: TrustStoreParts,
+  { listPresent }: ClusterMachines,
+): Promise<readonly JoinMember[]> {
+  // A member with a copy of the store is up if that copy answers, and any other if it is registered.
+  const listUp = async () =>
+    members?.remove === undefined
+      ? [...(await listPresent(AbortSignal.timeout(10_000)))]
+      : (await members.list()).flatMap(({ id, behind }) => (behind === undefined ? [] : id))
+  const [up, listed = []] = await Promise.all([listUp(), listPeers?.()])
   return listed.map(({ id, name, peerUrls: [peerUrl = ''], clientUrls }) => {
-    const isUp = states.some((state) => state.id === id && state.behind !== undefined)
+    const isUp = up.includes(id)
     return { id, name, peerUrl, clientUrl: clientUrls.find((one) => one.startsWith('https:')), isUp }
   })
 }

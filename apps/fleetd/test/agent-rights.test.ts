@@ -26,7 +26,6 @@ describe('the verdict on a request of an agent', async () => {
     [`${fleet}/job/here.service/target`]: agentId,
     [`${fleet}/job/there.service/target`]: memberId,
     [`${fleet}/job/there.service/job-state`]: memberId,
-    [`${fleet}/log/${agentId}/asked`]: '{}',
     [subnet(1)]: lease(agentAddress, memberId),
     [subnet(2)]: lease(agentAddress),
   }
@@ -73,9 +72,6 @@ describe('the verdict on a request of an agent', async () => {
     ['the heartbeat of another unit', 'denied', put(`${fleet}/job/there.service/job-state`, agentId, brief)],
     ['the end of that heartbeat', 'denied', remove(`${fleet}/job/there.service/job-state`)],
     ['the placement of a unit', 'denied', put(`${fleet}/job/there.service/target`, agentId)],
-    ['a log that was asked for', 'done', put(`${fleet}-answers/asked`, '{}', brief)],
-    ['that log again', 'denied', put(`${fleet}-answers/asked`, '{}', brief)],
-    ['a log that was not asked for', 'denied', put(`${fleet}-answers/other`, '{}', brief)],
     ['a free subnet', 'done', put(subnet(3), own, create)],
     ['its renewal', 'done', replace(subnet(3), own, { ttlSeconds: 86_400 })],
     ['its renewal without a condition', 'denied', put(subnet(3), own, brief)],

@@ -17,6 +17,8 @@ export const trustStoreKeyPaths = (prefix: string) => ({
   members: `${prefix}/members`,
   /** The store's timelines and members, by which machines recognise state from the past. */
   history: `${prefix}/history`,
+  /** When a member has last found that its etcd had gone back. */
+  restored: `${prefix}/restored`,
   /** What each member has found when it compared histories: one key for each machine ID, while there is a conflict. */
   conflicts: `${prefix}/conflicts`,
   /** The CA with its encrypted keys, and the join tokens. They are beside the prefix, because agents read all below it. */

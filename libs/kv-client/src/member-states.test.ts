@@ -46,7 +46,12 @@ it("reports etcd's failed health check, and asks the endpoint itself if the memb
     '/health': { health: 'false', reason: 'ALARM NOSPACE' },
   })
   expect(await read(proxy.url)).toMatchObject([
-    { peerUrls: [proxy.url], votes: true, behind: 0, problems: ['its health check fails: ALARM NOSPACE'] },
+    {
+      peerUrls: [proxy.url],
+      votes: true,
+      behind: 0,
+      problems: [expect.stringMatching(/^its health check fails: ALARM NOSPACE; .*etcdctl alarm disarm/)],
+    },
   ])
 })
 

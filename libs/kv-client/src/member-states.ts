@@ -6,6 +6,7 @@ import { type Clock, isClusterError } from '@cluster/prelude'
 import * as v from 'valibot'
 import { resolveEndpoint } from './endpoints.ts'
 import type { V2Connection } from './exchange.ts'
+import { noSpaceRemedy } from './limits.ts'
 import { optionalArray, optionalString, parseBody } from './v2-api/json.ts'
 import { parseMembers, type V2Member } from './v2-api/members.ts'
 
@@ -26,6 +27,8 @@ export type EtcdMemberState = Omit<V2Member, 'clientUrls'> & {
   readonly silence?: 'certificate' | 'no-store' | undefined
   /** The port at which this client cannot reach a member that works. The other fields then come from another member. */
   readonly unreachedPort?: number | undefined
+  /** It is a member of the etcd in which the endpoints keep their keys. The other fields then come from one of those. */
+  readonly isUpstream?: true | undefined
 }
 
 /** The part of a connection that reports on the store's members. */
@@ -93,6 +96,8 @@ async function askMembers(connection: V2Connection, members: readonly ListedMemb
       )
     : []
   const reports = await all
+  const upstream = reports.find((report) => report?.upstream !== undefined)?.upstream
+  if (upstream !== undefined) return upstream.map((state) => ({ ...state, isUpstream: true as const }))
   const states = toStates(members, reports)
   if (await isComplete) return states
   const seen = (await Promise.all(views)).flatMap((view) => view ?? [])
@@ -191,6 +196,20 @@ const reportSchema = v.object({
   problems: v.array(v.string()),
   peerProblems: v.optional(v.array(v.object({ about: v.string(), text: v.string() }))),
   stall: v.optional(v.picklist(['log', 'no-leader'])),
+  /** From a fleetd whose store is in an etcd. */
+  upstream: v.optional(
+    v.array(
+      v.object({
+        id: v.string(),
+        name: v.string(),
+        peerUrls: v.array(v.string()),
+        votes: v.boolean(),
+        leads: v.boolean(),
+        behind: v.optional(v.number()),
+        problems: v.optional(v.array(v.string())),
+      }),
+    ),
+  ),
 })
 const healthSchema = v.object({ health: v.union([v.string(), v.boolean()]), reason: optionalString })
 
@@ -205,7 +224,8 @@ async function readReport(connection: V2Connection, url: string): Promise<Report
   }
   const { health, reason } = parseBody(healthSchema, (await request(connection, 'GET', url, '/health')).text)
   const hasLeader = String(health) === 'true'
-  const problem = `its health check fails${reason === '' ? '' : `: ${reason}`}`
+  const remedy = reason === 'ALARM NOSPACE' ? `; ${noSpaceRemedy}` : ''
+  const problem = `its health check fails${reason === '' ? '' : `: ${reason}`}${remedy}`
   return { appliedIndex: 0, problems: hasLeader ? [] : [problem], hasLeader }
 }
 

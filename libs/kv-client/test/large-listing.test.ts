@@ -5,7 +5,7 @@ import { connectEtcd2 } from '../src/internal.ts'
 import { startV2Server } from './v2-server.ts'
 
 // Crossing the real limit takes many seconds. src/exchange.test.ts checks its value.
-vi.mock('../src/limits.ts', () => ({ responseSizeBytesMax: 2 ** 20 }))
+vi.mock('../src/limits.ts', async (original) => ({ ...(await original<object>()), responseSizeBytesMax: 2 ** 20 }))
 
 function* listing() {
   const escaped = `${'x'.repeat(1018)}\\u003c`.repeat(192)

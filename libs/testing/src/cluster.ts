@@ -5,9 +5,12 @@ import { defaultLargeFileQuotaBytes, importWhatIf } from '@cluster/fleet'
 import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport, FleetApiError } from '@cluster/fleet-api'
 import { createHandle, type Handle, waitForPendingYields } from '@cluster/prelude'
+import type { JournalEntry } from '@cluster/unit-manager'
 import { TestingError } from './errors.ts'
 import type { FakeSnapshot } from './fakes/fake-backups.ts'
+import { createLogNetwork, linkMs } from './fakes/log-network.ts'
 import { connectToMembers, type MemberNetwork } from './fakes/member-network.ts'
+import { scanFixedLog } from './fakes/memory-journal.ts'
 import { createModelKv, type ModelKv } from './fakes/model-kv.ts'
 import { createTestMachine, type HealthScript, type TestMachine, type TestMachineOptions } from './machine.ts'
 import { createManualClock, type ManualClock } from './manual-clock.ts'
@@ -26,6 +29,8 @@ export type TestClusterOptions = {
   readonly logsRefreshes?: boolean | undefined
   /** Decides the health checks on every machine. Default: all pass. */
   readonly health?: HealthScript | undefined
+  /** What the journal of a machine has of a unit, oldest first. Default: the machines serve no logs. */
+  readonly logOf?: ((unit: string, machine: number) => readonly Omit<JournalEntry, 'unit'>[]) | undefined
   /** The quota for files above 1 MiB. Default: 10 GiB. */
   readonly largeFileQuotaBytes?: number | undefined
 }
@@ -68,18 +73,27 @@ export type TestCluster = Handle & {
 
 const settleStepMs = 1000
 
+function findMachine(machines: readonly TestMachine[], ref: MachineRef): TestMachine {
+  const found = machines.find((one, index) => ref === one || ref === index || ref === one.id)
+  if (found !== undefined) return found
+  const name = typeof ref === 'object' ? ref.id : ref
+  throw new RangeError(`the cluster has no machine ${name}; use an ID or an index from 0 to ${machines.length - 1}`)
+}
+
 /** Starts a cluster. When this resolves, every machine is registered and the engine has a leader. */
 export async function createTestCluster({
   machines: wanted = 3,
   config,
   logsRefreshes,
   health,
+  logOf,
   largeFileQuotaBytes: quotaBytes = defaultLargeFileQuotaBytes,
 }: TestClusterOptions = {}): Promise<TestCluster> {
   // fleetd yields to the event loop during long work. A loop of `advance` calls alone would never let it continue.
   const clock = createManualClock(undefined, waitForPendingYields)
   const store = createModelKv({ clock, logsRefreshes })
-  const settings = typeof wanted === 'number' ? Array.from({ length: wanted }, () => ({ config })) : wanted
+  const settings: Exclude<typeof wanted, number> =
+    typeof wanted === 'number' ? Array.from({ length: wanted }, () => ({ config })) : wanted
   const repository: FakeSnapshot[] = []
   const network: MemberNetwork = { members: new Set() }
   const partitioned = new Set<TestMachine>()
@@ -88,12 +102,22 @@ export async function createTestCluster({
     peers: connectToMembers(network, id, (other) => reachable(id) && reachable(other)),
     member: network.members.has(id) ? { listMembers: async () => [...network.members], quotaBytes } : undefined,
   })
+  const links = createLogNetwork(settings.length, (index) => machine(index))
+  const machine = (ref: MachineRef): TestMachine => findMachine(machines, ref)
   const machines: readonly TestMachine[] = settings.map((own, index) =>
     createTestMachine({
       health,
       repository,
       largeFiles,
       ...own,
+      ports: {
+        ...(logOf &&
+          links.portsOf(
+            index,
+            scanFixedLog((unit) => logOf(unit, index)),
+          )),
+        ...own.ports,
+      },
       config: { ...config, ...own.config },
       clock,
       kv: store.connect(),
@@ -104,14 +128,8 @@ export async function createTestCluster({
   for (const [index, { id }] of machines.entries())
     if (!{ ...config, ...settings[index]?.config }.isAgent) network.members.add(id)
   for (const machine of machines) await machine.start()
-  await clock.advance(100)
+  await clock.advance(logOf === undefined ? 100 : linkMs)
 
-  const machine = (ref: MachineRef): TestMachine => {
-    const found = machines.find((one, index) => ref === one || ref === index || ref === one.id)
-    if (found !== undefined) return found
-    const name = typeof ref === 'object' ? ref.id : ref
-    throw new RangeError(`the cluster has no machine ${name}; use an ID or an index from 0 to ${machines.length - 1}`)
-  }
   const transport = createInProcessTransport((request) => {
     const running = machines.filter((one) => one.isRunning())
     const serving = running.find((one) => !partitioned.has(one)) ?? running[0]

@@ -101,7 +101,7 @@ export type TestMachineOptions = {
   readonly repository?: FakeSnapshot[] | undefined
   /** Its part in keeping large files, asked at each start. Default: none, as with an external store. */
   readonly largeFiles?: ((id: string) => Omit<LargeFileOptions, 'storage'>) | undefined
-  /** Further dependencies of fleetd, such as `audit` or `readLog`. */
+  /** Further dependencies of fleetd, such as `audit` or `streamPorts`. */
   readonly ports?:
     | Partial<
         Pick<
@@ -114,9 +114,7 @@ export type TestMachineOptions = {
           | 'memberDialer'
           | 'meter'
           | 'probePort'
-          | 'readLog'
           | 'rebooter'
-          | 'remoteStore'
           | 'startApiWorker'
           | 'store'
           | 'storeGeneration'

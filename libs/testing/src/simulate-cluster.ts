@@ -6,7 +6,7 @@ import { openDirectory } from '@cluster/fleet-ops/internal/node'
 import { createHandle, type Handle, argumentRules as is } from '@cluster/prelude'
 import { createTestCluster, type TestCluster } from './cluster.ts'
 import { checkArgument, TestingError, timeRule } from './errors.ts'
-import { createLogNetwork } from './fakes/log-network.ts'
+import { createLogNetwork, linkMs } from './fakes/log-network.ts'
 import type { HealthScript } from './machine.ts'
 import { runEventLoopTurns } from './virtual-time.ts'
 
@@ -145,8 +145,6 @@ export async function simulateCluster(options: SimulateClusterOptions = {}): Pro
   }
 }
 
-/** The time in which the machines open their connections for logs. */
-const linkMs = 2000
 const stepMs = 1000
 
 const unitName = {

@@ -43,7 +43,11 @@ export type TestClusterOptions = {
   readonly config?: FleetConfig
   readonly logsRefreshes?: boolean
   readonly health?: testing.HealthScript
+  /** Each unit has three lines on each machine, with the machine's index as the process ID. */
+  readonly hasLogs?: boolean
 }
+
+const threeLines = (_: string, pid: number) => [0, 1, 2].map((timeMs) => ({ timeMs, message: `line ${timeMs}`, pid }))
 
 /** A cluster whose daemons run and are registered. */
 export async function startCluster({
@@ -52,9 +56,11 @@ export async function startCluster({
   config = {},
   logsRefreshes,
   health,
+  hasLogs,
 }: TestClusterOptions = {}): Promise<TestCluster> {
   const settings = Array.from({ length: size }, (_, index) => ({ metadata: metadata[index], ...fakePorts(index) }))
-  const base = await testing.createTestCluster({ machines: settings, config, logsRefreshes, health })
+  const logOf = hasLogs ? threeLines : undefined
+  const base = await testing.createTestCluster({ machines: settings, config, logsRefreshes, health, logOf })
   const machines = settings.map(({ recorded }, index) => Object.assign(base.machine(index), recorded))
   const cluster: TestCluster = {
     ...base,
@@ -99,14 +105,6 @@ function fakePorts(index: number): Pick<testing.TestMachineOptions, 'ports'> & {
   const storeMembers = ['a1', 'b2', 'c3'].map((member, at) => storeMember(member, { leads: at === 0 }))
   const storeRefusals: Error[] = []
   const ports: testing.TestMachineOptions['ports'] = {
-    readLog: async function* ({ unit, lines }) {
-      yield* Array.from({ length: Math.min(lines, 3) }, (_, at) => ({
-        timeMs: at,
-        message: `line ${at}`,
-        unit,
-        pid: index,
-      }))
-    },
     certificates: async () => [{ machineId: id, notAfter: '2030-01-01T00:00:00.000Z', isOverdue: false }],
     store: {
       list: async () => storeMembers,

@@ -1,7 +1,9 @@
 /** A real etcd cluster for tests: on loopback, v3 API only, with temporary data directories. */
+import { execFile } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import type { ClientTls } from '@cluster/http'
 import { connectEtcd3 } from '@cluster/kv-client/internal'
 import { isClusterError, seededRandom, systemClock } from '@cluster/prelude'
@@ -11,6 +13,8 @@ import { freePort } from './free-port.ts'
 export type Etcd3Cluster = AsyncDisposable & {
   readonly members: readonly [EtcdMember, ...EtcdMember[]]
   readonly urls: readonly string[]
+  /** Kills the members, replaces their data by a snapshot, and starts them. `options` are for `snapshot restore`. */
+  readonly restore: (snapshot: string, options: readonly string[]) => Promise<void>
   /** Sends a request that the `Kv` port lacks, such as `/kv/compaction`, through etcd's JSON gateway. */
   readonly admin: (path: string, body: object) => Promise<Readonly<Record<string, unknown>>>
 }
@@ -66,6 +70,23 @@ export async function startEtcd3(options: Etcd3Options = {}): Promise<Etcd3Clust
   return {
     members,
     urls: members.map(({ url }) => url),
+    async restore(snapshot, options) {
+      await Promise.all(members.map((member) => member.kill()))
+      for (const { name, peerUrl } of peers) {
+        await rm(join(folder, name), { recursive: true })
+        const member = ['--name', name, '--data-dir', join(folder, name), '--initial-advertise-peer-urls', peerUrl]
+        await promisify(execFile)('etcdutl', [
+          'snapshot',
+          'restore',
+          snapshot,
+          '--initial-cluster',
+          cluster,
+          ...member,
+          ...options,
+        ])
+      }
+      await Promise.all(members.map((member) => member.start('kept')))
+    },
     admin: async (path, body) => {
       const answer = await fetch(`${first.url}/v3${path}`, { method: 'POST', body: JSON.stringify(body) })
       const text = await answer.text()

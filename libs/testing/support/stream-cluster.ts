@@ -89,12 +89,11 @@ export async function createStreamCluster({
     onWebSocket(far)
     return near
   }
-  const machines = journals.map(({ scanLog, readLog }, index) => {
-    const memberDialer = { listMembers: async () => [''], connect: (path: string) => connectAs(index, path) }
+  const machines = journals.map(({ scanLog }, index) => {
     const isLinked = index !== 0 && index !== unlinked
+    const listMembers = async () => (isLinked ? [''] : [])
     return {
       ports: {
-        readLog,
         audit,
         secretHistoryFile,
         streamPorts: {
@@ -104,7 +103,7 @@ export async function createStreamCluster({
           probePaths: async (paths: readonly string[]) => paths.map((path) => hostPaths[index]?.get(path) ?? 'missing'),
           openSession: (sessions[index] ?? sessions[0]).openSession,
         },
-        memberDialer: isLinked ? memberDialer : undefined,
+        memberDialer: { listMembers, connect: (path: string) => connectAs(index, path) },
       },
     }
   })

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { runOrThrow } from '../src/command.ts'
+import { asksForEtcd, etcdSetupFlags, startLabEtcd } from '../src/etcd-for-members.ts'
 import { type Lab, takeDown } from '../src/lab.ts'
 import { labNames } from '../src/names.ts'
 import { ensureNextPackage } from '../src/next-package.ts'
@@ -127,9 +128,21 @@ export type ClusterShape = {
   readonly versions?: readonly string[]
 }
 
+/** Starts three members of etcd beside the machines. Gives the flags with which `cluster init` or `migrate` uses them. */
+export async function startEtcd({ downloads, sh }: GuideLab): Promise<string> {
+  const urls = await startLabEtcd(labNames(process.env, 'install'), join(downloads, 'etcd'))
+  const flags = etcdSetupFlags(urls, 'download/etcd').join(' ')
+  const tls = '--cert download/etcd/client.crt --key download/etcd/client.key --cacert download/etcd/ca.crt'
+  await until(
+    () => sh('m1', `ETCDCTL_API=3 kvctl --endpoints ${urls.join()} ${tls} endpoint health`).then(() => true),
+    { what: 'etcd', is: Boolean },
+  )
+  return flags
+}
+
 /**
  * A cluster made as docs/getting-started.md says. The machines are `m1` (host name `node1`, by default at 172.30.0.11), `m2`, …:
- * first the members, then the agents, then the spare ones.
+ * first the members, then the agents, then the spare ones. With `CLUSTER_LAB_STORE=etcd-v3`, its store is in an etcd.
  */
 export async function openPackagedCluster({
   members,
@@ -146,7 +159,9 @@ export async function openPackagedCluster({
   try {
     await Promise.all(machines.map((machine) => type(machine, 'each:install')))
     if (members === 0) return guideLab
-    const memberLine = lastLine(await type('m1', 'first:init'))
+    const flags = asksForEtcd(process.env) ? await startEtcd(guideLab) : ''
+    const init = guideLab.withAddresses(guide.get('first:init') ?? 'false').replace('cluster init', `$& ${flags}`)
+    const memberLine = lastLine(await sh('m1', init))
     for (const machine of machines.slice(1, members)) await sh(machine, memberLine)
     for (const machine of machines.slice(members, members + agents)) {
       await sh(machine, lastLine(await sh('m1', 'fleetctl token create')))

@@ -87,5 +87,7 @@ it.skipIf(reason !== undefined)(
 
 it('the guide has no block that is not run here, or in etcd-v3-move.system.test.ts', () => {
   const marks = ['copy', 'switch', 'machine', 'finish', 'delete-v2'].map((name) => `procedure:${name}`)
-  expect([...readMarkedBlocks('choosing-a-store.md').keys()]).toEqual(marks)
+  expect([...readMarkedBlocks('choosing-a-store.md').keys()].filter((mark) => mark.startsWith('procedure:'))).toEqual(
+    marks,
+  )
 })

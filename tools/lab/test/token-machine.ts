@@ -20,7 +20,7 @@ export function machineIn(folder: string, number: number) {
   const environment = { PATH: process.env['PATH'], CLUSTER_DEMO: folder }
   const fleetctl = (args: readonly string[], input = ''): Promise<Run> =>
     new Promise((settle) => {
-      const given = /^(cluster (init|join|restore|rejoin|recover)|machine readdress)/.test(args.join(' '))
+      const given = /^(cluster (init|join|migrate|restore|rejoin|recover)|machine readdress)/.test(args.join(' '))
         ? [...args, '--config', config, '--dir', home]
         : [`--endpoint=unix://${socket}`, ...args]
       const child = execFile(

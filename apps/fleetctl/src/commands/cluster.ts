@@ -1,31 +1,106 @@
 /** `fleetctl cluster`: makes, joins, restores and repairs a cluster, and renews its certificates. Not in the original. */
 
-import { booleanFlag, type CommandGroup, confirm, confirmationFlags, exitCodes, stringFlag } from '@cluster/cli'
+import {
+  booleanFlag,
+  type CommandGroup,
+  confirm,
+  confirmationFlags,
+  exitCodes,
+  type FlagValues,
+  stringFlag,
+} from '@cluster/cli'
 import { machineLabel, readCertifiedMachines, renewCertificates, rotateAuthority } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
 import { timeoutFlag, timeoutMsOf } from '../flags.ts'
 import { defineFleetSubcommand } from '../fleet-command.ts'
 import { printDone, printErrorLines, printStderr, printUsage } from '../print/messages.ts'
 import { defineLocalSubcommand, machineFlags, setUp } from '../setup/local-command.ts'
+import type { SetupFlags } from '../setup/run-setup.ts'
 
 const addressHelp = 'ADDRESS is where other machines reach this one; name it if there are several.'
 
 const timeoutFlags = { timeout: timeoutFlag(120) }
 
+const etcdFlags = {
+  etcd: stringFlag({ placeholder: 'URLS', help: 'Keep the store in this etcd: its client URLs, with commas' }),
+  etcdCaFile: stringFlag({ placeholder: 'FILE', help: "The CA of etcd's certificates" }),
+  etcdCertFile: stringFlag({ placeholder: 'FILE', help: 'A client certificate for etcd' }),
+  etcdKeyFile: stringFlag({ placeholder: 'FILE', help: 'The key of that certificate' }),
+  etcdUser: stringFlag({ placeholder: 'NAME', help: 'A user of etcd; the password is read from stdin' }),
+}
+
+/** Runs `init` or `migrate` with the etcd that the flags name. */
+function setUpStore(
+  context: CommandContext,
+  flags: SetupFlags & FlagValues<typeof etcdFlags>,
+  kind: 'init' | 'migrate',
+  address?: string,
+) {
+  const { etcdCaFile, etcdCertFile, etcdKeyFile, etcdUser } = flags
+  const example = `cluster ${kind} --etcd https://10.0.0.5:2379 --etcd-ca-file ca.crt --etcd-cert-file a.crt --etcd-key-file a.key`
+  const servers = flags.etcd === '' ? [] : flags.etcd.split(',')
+  const invalid = servers.find((url) => !/^https?:\/\/[\w.:[\]-]+\/?$/.test(url))
+  if (invalid !== undefined) return printUsage(context, `--etcd: "${invalid}" is not a client URL`, example)
+  if (servers.length === 0 && (etcdCaFile || etcdCertFile || etcdKeyFile || etcdUser))
+    return printUsage(context, 'The options for etcd need --etcd', example)
+  if ((etcdCertFile === '') !== (etcdKeyFile === ''))
+    return printUsage(context, 'Give both --etcd-cert-file and --etcd-key-file', example)
+  if (etcdUser.includes(':'))
+    return printUsage(context, '--etcd-user takes only the name; the password is read from stdin')
+  const [caFile, certFile, keyFile, username] = [etcdCaFile, etcdCertFile, etcdKeyFile, etcdUser].map(
+    (text) => text || undefined,
+  )
+  const etcd = servers.length === 0 ? undefined : { servers, caFile, certFile, keyFile, username }
+  return setUp(context, flags, { kind, address, etcd })
+}
+
 const init = defineLocalSubcommand('cluster', {
   name: 'init',
   summary: 'Make this machine the first of a new cluster',
-  usage: '[ADDRESS]',
+  usage: '[--etcd URLS] [ADDRESS]',
   description:
     "Makes the cluster's CA and this machine's certificate, and writes the configuration of fleetd. Needs root.\n" +
     `A machine that runs alone with kvd keeps its units and keys.\n${addressHelp}`,
   examples: [
     { line: 'fleetctl cluster init', about: 'The first machine' },
     { line: 'fleetctl cluster init 10.0.0.11', about: 'The same, on this one of its addresses' },
+    {
+      line: 'fleetctl cluster init --etcd https://10.0.0.5:2379 --etcd-ca-file ca.crt --etcd-user fleet',
+      about: 'The store is in an etcd',
+    },
   ],
-  flags: machineFlags,
+  flags: { ...machineFlags, ...etcdFlags },
   argsMax: 1,
-  run: (context, { flags, args: [address] }) => setUp(context, flags, { kind: 'init', address }),
+  run: async (context, { flags, args: [address] }) => await setUpStore(context, flags, 'init', address),
+})
+
+const migrate = defineLocalSubcommand('cluster', {
+  name: 'migrate',
+  summary: 'Move the store into an etcd, or into the members, while units run',
+  usage: '[--etcd URLS] [ADDRESS] | --finish',
+  description:
+    'Run it on one member, or on one machine of a classic cluster, which gets members and a CA. It prints how the other\n' +
+    'machines follow. No unit is placed or moved until --finish. Needs root.',
+  examples: [
+    {
+      line: 'fleetctl cluster migrate --etcd https://10.0.0.5:2379 --etcd-ca-file ca.crt --etcd-user fleet',
+      about: 'Into an etcd',
+    },
+    { line: 'fleetctl cluster migrate', about: 'Into the members' },
+    { line: 'fleetctl cluster migrate --finish', about: 'When the other machines have followed' },
+  ],
+  flags: {
+    ...machineFlags,
+    ...confirmationFlags,
+    ...etcdFlags,
+    finish: booleanFlag({ help: 'Place units again' }),
+    force: booleanFlag({ help: 'With --finish: although machines with units are missing; their units move' }),
+  },
+  argsMax: 1,
+  run: async (context, { flags, args: [address] }) =>
+    flags.finish
+      ? await setUp(context, flags, { kind: 'finish-migration', isForced: flags.force })
+      : await setUpStore(context, flags, 'migrate', address),
 })
 
 /** `join` does not wait for fleetd. */
@@ -161,5 +236,5 @@ export const command: CommandGroup<CommandContext> = {
     { line: 'fleetctl cluster join', about: 'Every other machine, with a token from "token create"' },
     { line: 'fleetctl cluster restore cluster.backup', about: 'A new machine, after all were lost' },
   ],
-  subcommands: [init, join, restore, rejoin, recover, renew, rotateCa],
+  subcommands: [init, join, migrate, restore, rejoin, recover, renew, rotateCa],
 }

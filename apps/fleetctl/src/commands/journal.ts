@@ -118,7 +118,7 @@ async function printMerged(context: FleetContext, request: Request): Promise<num
   if (sudo || render === undefined) return undefined
   const resolved = await resolveName(context, request.name, { includesUnreadable: true })
   const { name, units } = resolved
-  // Only this computer can match a pattern with a path. A supervisor's log is read faster here than through the store.
+  // Only this computer can match a pattern with a path. A supervisor's log is read from its files, which needs no members.
   const placed = units[0]?.machineId
   if (name.includes('/') || (!hasFilter(request) && placed && (await findSupervisorDir(context, placed))))
     return undefined

@@ -54,6 +54,12 @@ export async function runSetup(context: CommandContext, flags: SetupFlags, reque
   return printDone(context, ...describeOutcome(outcome, token && joinLine(token)))
 }
 
+const secretPrompts = {
+  token: 'Paste the token:\n',
+  'backup-key': 'Paste the key that "fleetctl backup key" printed:\n',
+  'etcd-password': 'The password of that user in etcd:\n',
+}
+
 const hostOf = async (context: CommandContext, { timeout = 0, ...flags }: SetupFlags): Promise<SetupHost> => ({
   configFile: flags.config,
   stateDirectory: flags.dir,
@@ -63,9 +69,6 @@ const hostOf = async (context: CommandContext, { timeout = 0, ...flags }: SetupF
   clock: context.clock,
   signal: context.signal,
   runProgram: context.runProgram,
-  askSecret: (secret) =>
-    secret === 'token'
-      ? context.ask('Paste the token:\n')
-      : context.askPassword('Paste the key that "fleetctl backup key" printed:\n'),
+  askSecret: (secret) => (secret === 'token' ? context.ask : context.askPassword)(secretPrompts[secret]),
   notify: (notice) => printStderr(context, describeNotice(notice)),
 })

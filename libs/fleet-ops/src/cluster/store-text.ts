@@ -14,11 +14,20 @@ export const silenceTexts: Readonly<Record<NonNullable<FleetStoreMember['silence
     'answers, but not at its peer port: its store is empty, waits or has failed, or a firewall rejects that port',
 }
 
-/** The last resort without a quorum. */
-export const recoverRemedy: Remedy = {
-  text: 'only if they are permanently lost, on a member that is left',
-  command: 'fleetctl cluster recover',
-}
+/** The first step and the last resort without a quorum. A store that is elsewhere is administered with etcd's tools. */
+export const quorumRemedies = (isExternal: boolean | undefined): { first: Remedy; lastResort: Remedy } =>
+  isExternal
+    ? {
+        first: { text: 'to find the cause', command: 'etcdctl endpoint health --cluster' },
+        lastResort: { text: 'only if they are permanently lost', command: 'etcdutl snapshot restore FILE' },
+      }
+    : {
+        first: { text: 'to find the cause, on each member', command: 'fleetctl doctor' },
+        lastResort: {
+          text: 'only if they are permanently lost, on a member that is left',
+          command: 'fleetctl cluster recover',
+        },
+      }
 
 /** A member's state: `leads`, `follows, 3 changes behind`, `does not answer`. */
 export function describeStoreMember(member: FleetStoreMember): string {
@@ -40,11 +49,13 @@ function describeRole({ name, votes, leads, behind, silence, stall }: FleetStore
 export function describeFaultTolerance({ isExternal, mayFail, members }: FleetStoreMembership): [string, ...Remedy[]] {
   if (mayFail < 0) {
     const until = `takes no changes until ${pluralize(-mayFail, 'more member')} can be reached`
-    const doctor = { text: 'To find the cause, on each member', command: 'fleetctl doctor' }
-    const recover = { ...recoverRemedy, text: 'Only if they are permanently lost, on a member that is left' }
-    if (!isQuorumUnknown(members)) return [`The store ${until}`, doctor, recover]
+    const remedies = Object.values(quorumRemedies(isExternal)).map(({ text = '', ...remedy }) => ({
+      ...remedy,
+      text: text.replace(/^./, (letter) => letter.toUpperCase()),
+    }))
+    if (!isQuorumUnknown(members)) return [`The store ${until}`, ...remedies]
     const doubt = { text: 'This machine cannot tell whether the others are down, or have a quorum without it.' }
-    return [`From here, the store ${until}`, doubt, doctor, recover]
+    return [`From here, the store ${until}`, doubt, ...remedies]
   }
   const voters = members.filter(({ votes }) => votes).length
   const advice = members.flatMap((member): readonly Remedy[] => {

@@ -13,7 +13,8 @@ export function describeEnginePause(pause: EnginePause): { readonly message: str
     cause === 'migration'
       ? {
           text: 'finish the move to another store, when all machines use the new one',
-          command: 'kvctl migrate --finish OLD NEW',
+          command: 'fleetctl cluster migrate --finish',
+          lastResort: { text: 'if kvctl has begun it', command: 'kvctl migrate --finish OLD NEW' },
         }
       : {
           text: 'when every machine is up and runs this fleetd, on a machine of the store',

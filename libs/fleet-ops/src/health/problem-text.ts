@@ -3,7 +3,7 @@ import { addressLabel, describeInterruption, newMachineIdCommand } from '@cluste
 import { reachedLimitText } from '@cluster/scheduler/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { haltedRemedy, renderKeptGroups, renderUpdateFailure } from '../applications/outcome-text.ts'
-import { recoverRemedy, silenceTexts } from '../cluster/store-text.ts'
+import { quorumRemedies, silenceTexts } from '../cluster/store-text.ts'
 import { formatUtcMinute } from '../format-age.ts'
 import { joinTruncated, shellQuoted } from '../text.ts'
 import { describeEnginePause } from './engine-pause-text.ts'
@@ -45,7 +45,8 @@ export const storeProblem = renderedBy((found: StoreFinding) => {
   switch (found.code) {
     case 'quorum-unknown': {
       const message = `the machine that was asked cannot tell whether the store has a quorum: it reaches ${found.working} of ${found.voters} voting members`
-      const remedy = { ...fleetctl('doctor', 'on that machine, and on the other members'), lastResort: recoverRemedy }
+      const { first, lastResort } = quorumRemedies(found.isExternal)
+      const remedy = { ...first, lastResort }
       return problemText('store-unknown', message, remedy, 'the others may be down, or only cut off from that machine')
     }
     case 'no-quorum':
@@ -74,6 +75,11 @@ export const storeProblem = renderedBy((found: StoreFinding) => {
     case 'local-store-down': {
       const message = `the store of this machine is down, so it uses the other members: ${found.detail}`
       return problemText('store', message, readLog())
+    }
+    case 'store-restored': {
+      const message = `etcd has gone back to an earlier state, as after "etcdutl snapshot restore"; noticed at ${formatUtcMinute(found.atMs)}`
+      const remedy = fleetctl('list-units', 'repeat what was applied or revoked since the snapshot; see')
+      return problemText('store', message, remedy, 'units that etcd lacks keep running', 'this is reported for an hour')
     }
     case 'unanswered':
       return problemText('unanswered', `cannot read ${found.subject}: ${found.error}`, readLog())

@@ -61,7 +61,8 @@ type General<Code, Fields = unknown> = Readonly<{ code: Code; about?: undefined 
 type AboutMember<Code, Fields = unknown> = About<Code, { name: string; url: string } & Fields>
 
 export type StoreFinding =
-  | General<'no-quorum' | 'quorum-unknown' | 'no-tolerance', { working: number; voters: number; isStalled: boolean }>
+  | General<'quorum-unknown', { working: number; voters: number; isStalled: boolean; isExternal: boolean }>
+  | General<'no-quorum' | 'no-tolerance', { working: number; voters: number; isStalled: boolean }>
   | AboutMember<'member-not-started' | 'member-learner'>
   | AboutMember<
       'member-silent',
@@ -70,6 +71,7 @@ export type StoreFinding =
   | AboutMember<'member-stalled', { stall: 'log' | 'no-leader' }>
   | AboutMember<'member-report', { detail: string }>
   | General<'local-store-down' | 'brake', { detail: string }>
+  | General<'store-restored', { atMs: number }>
   | General<'unanswered', { subject: string; error: string }>
   | General<'engines-paused', { pause: EnginePause }>
   | General<'no-leader' | 'secret-key-lost'>

@@ -39,10 +39,13 @@ export function storeMemberProblems({ store }: StoreFacts): readonly ClusterProb
   })
 }
 
-/** Why the store of the machine that answers is down. Only that machine knows the reason and the remedy. */
+/** What only the machine that answers knows: why its own store is down, and that the store has gone back. */
 export function localStoreProblems({ store }: StoreFacts): readonly ClusterProblem[] {
-  if (store?.localProblem === undefined) return []
-  return [storeProblem({ code: 'local-store-down', detail: store.localProblem })]
+  const { localProblem: detail, restoredAtMs: atMs } = store ?? {}
+  return [
+    ...(detail === undefined ? [] : [storeProblem({ code: 'local-store-down', detail })]),
+    ...(atMs === undefined ? [] : [storeProblem({ code: 'store-restored', atMs })]),
+  ]
 }
 
 /** A store without a quorum, or one that the next failure of a member would stop. */
@@ -55,7 +58,9 @@ export function storeToleranceProblems({ store }: StoreFacts): readonly ClusterP
   const isStalled = voters.some(({ stall }) => stall !== undefined)
   if (mayFail < 0 && isQuorumUnknown(members)) {
     const working = voters.filter(({ behind }) => behind !== undefined).length
-    return [storeProblem({ code: 'quorum-unknown', ...counts, working, isStalled })]
+    return [
+      storeProblem({ code: 'quorum-unknown', ...counts, working, isStalled, isExternal: store.isExternal === true }),
+    ]
   }
   return [storeProblem({ code: mayFail < 0 ? 'no-quorum' : 'no-tolerance', ...counts, isStalled })]
 }

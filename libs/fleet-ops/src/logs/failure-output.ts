@@ -43,7 +43,11 @@ export async function* readFailureOutput(
     }
   } catch (error) {
     if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
-    const message = `the cluster no longer knows ${unit}; on its machine: journalctl _SYSTEMD_INVOCATION_ID=${invocation}`
+    const isClassic = error.answer.refusals?.some(({ kind }) => kind === 'no-members')
+    const cause = isClassic
+      ? 'a classic cluster reads no logs of other machines'
+      : `the cluster no longer knows ${unit}`
+    const message = `${cause}; on its machine: journalctl _SYSTEMD_INVOCATION_ID=${invocation}`
     return yield { kind: 'missing', reason: 'expired', message }
   }
   signal?.throwIfAborted()

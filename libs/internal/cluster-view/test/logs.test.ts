@@ -145,7 +145,7 @@ it('says when the stream of a machine ends, and when a machine cannot be read', 
   await late.untilState('live')
   expect(late.texts()).toEqual(['still here'])
   expect(late.log()?.notices).toMatchObject([
-    { lines: [expect.stringMatching(/^Lines of .* are missing: it is not up/)] },
+    { lines: [expect.stringMatching(/^Lines of .* are missing: it has no stream connection/)] },
   ])
   await world.machine(2).start()
   world.say(2, 'web@2.service', 'back')

@@ -33,7 +33,8 @@ export const quotedListFlag = (options: FlagOptions<readonly string[]>): Flag<re
     { placeholder: 'A,B,…', parse: (text) => ok(splitQuoted(text)), render: (value) => value.join(',') },
   )
 
-const splitQuoted = (text: string): readonly string[] =>
+/** The items of a `quotedListFlag`. */
+export const splitQuoted = (text: string): readonly string[] =>
   text.split(',').flatMap((item) => item.replace(/^[\s[\]"]+/, '').replace(/[\s[\]"]+$/, '') || [])
 
 /** Comma-separated `key=value` pairs, trimmed. If a key repeats, the last value wins. */

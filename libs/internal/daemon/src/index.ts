@@ -10,7 +10,7 @@ export { type Configuration, readConfig } from './config.ts'
 export type { ConfigDeclaration, ConfigInput } from './config-declaration.ts'
 export { parseConfigFile } from './config-file.ts'
 export { DaemonError, type DaemonErrorCode } from './errors.ts'
-export { mapFlag, pathFlag, quotedListFlag, secretFlag } from './flag-types.ts'
+export { mapFlag, pathFlag, quotedListFlag, secretFlag, splitQuoted } from './flag-types.ts'
 export { type GoFlagNotice, type GoFlagsResult, readGoStyleFlags } from './go-config.ts'
 export {
   describeHostAddressRefusal,

@@ -835,6 +835,10 @@ export const storeMembership = wireObject({
     'Members that have returned with old data, and members of a second cluster that has split off from this one',
     v.optional(v.array(storeConflict)),
   ),
+  restoredAtMs: withOpenApiDescription(
+    'When a member has found that etcd had gone back to an earlier state, in milliseconds since the Unix epoch; for an hour',
+    v.optional(v.number()),
+  ),
   localProblem: withOpenApiDescription(
     'Why the store of the answering machine is down, with the remedy. That machine uses the other members meanwhile',
     v.optional(v.string()),

@@ -8,7 +8,6 @@ import type { RescheduleBrakePolicy } from '@cluster/scheduler/internal'
 import type { FleetEvents } from './events.ts'
 import type { NameMirror } from './name-mirror.ts'
 import type { Registry } from './registry/registry.ts'
-import type { RemoteLogs } from './remote-logs.ts'
 import type { StreamHub } from './streams/hub.ts'
 
 /** One loop of fleetd, with its hooks. */
@@ -97,8 +96,6 @@ export type DaemonContext = {
   readonly policy: Policy
   readonly registry: Registry
   readonly names: NameMirror
-  /** Reads the logs of units on any machine. Absent if this fleetd serves no logs. */
-  readonly logs?: RemoteLogs | undefined
   readonly streams?: StreamHub | undefined
   /** Log lines and metrics. */
   readonly events: FleetEvents

@@ -30,8 +30,6 @@ export type FleetErrorCode =
   | 'fleet/backup-failed'
   /** The users and their sessions would not fit into one value of the registry. */
   | 'fleet/too-many-users'
-  /** The log of a unit cannot be read. */
-  | 'fleet/no-log'
   /** A stream to a machine cannot be opened, or has broken off. */
   | 'fleet/stream'
   /** The target store of a migration is already used by a cluster. */

@@ -16,7 +16,7 @@ import { createDataInventory } from './agent/data-inventory.ts'
 import type { DataJobs } from './agent/data-jobs-port.ts'
 import type { FileSetStorage } from './agent/file-sets.ts'
 import { createFleetLockHandler } from './agent/fleet-lock.ts'
-import { withMaskedFailures, withMaskedMessages } from './agent/masked-ports.ts'
+import { withMaskedFailures } from './agent/masked-ports.ts'
 import { createOneOffTasks } from './agent/one-off-tasks.ts'
 import { createGrantOpener } from './agent/open-grant.ts'
 import { createRegistration } from './agent/registration.ts'
@@ -58,7 +58,6 @@ import type { AccessRules } from './registry/codec.ts'
 import { defaultPrefix } from './registry/default-prefix.ts'
 import { createKeyspace } from './registry/keyspace.ts'
 import { createRegistry } from './registry/registry.ts'
-import { createRemoteLogs, type ReadLog } from './remote-logs.ts'
 import type { AgePort } from './secrets/age-port.ts'
 import { createVault, parseIdentities } from './secrets/vault.ts'
 import { createStoreHealth } from './store-health.ts'
@@ -93,15 +92,7 @@ export type FleetMachine = {
 /** The options of `createFleet`: the store, the unit manager, the machine, and the ports of optional features. */
 export type FleetOptions = Pick<
   ApiContext,
-  | 'authority'
-  | 'certificates'
-  | 'clusterInfo'
-  | 'store'
-  | 'remoteStore'
-  | 'storeConflicts'
-  | 'audit'
-  | 'metricsText'
-  | 'probePort'
+  'authority' | 'certificates' | 'clusterInfo' | 'store' | 'storeConflicts' | 'audit' | 'metricsText' | 'probePort'
 > & {
   readonly kv: Kv
   readonly units: UnitManager
@@ -140,11 +131,9 @@ export type FleetOptions = Pick<
   readonly shutdown?: MachineShutdown | undefined
   /** Without it, fleetd refuses to reboot this machine. */
   readonly rebooter?: MachineRebooter | undefined
-  /** Reads the logs of this machine's units. Without it, the API serves no logs. */
-  readonly readLog?: ReadLog | undefined
-  /** What this machine serves on streams. Without it, other machines read its logs through the store. */
+  /** What this machine serves on streams. Without it, it serves no logs and runs no commands. */
   readonly streamPorts?: StreamPorts | undefined
-  /** Connects this machine to the members, which can then open streams to it. */
+  /** Connects this machine to the members, which can then open streams to it. A classic cluster has none. */
   readonly memberDialer?: MemberDialer | undefined
   /** Starts a thread for costly API requests. Without it they run on this thread, where they can delay heartbeats. */
   readonly startApiWorker?: (() => ApiWorker) | undefined
@@ -173,7 +162,7 @@ export type Fleet = {
   readonly isServing: () => boolean
   /** The names and states of this machine's units as one line of JSON, as fleet prints it on SIGUSR1. */
   readonly dumpState: () => string
-  /** Lists the members of `remoteStore`, and publishes those that only this machine cannot reach. Call it when one is lost or back. */
+  /** Lists the members of a store that is elsewhere, and publishes those that only this machine cannot reach. Call it when one is lost or back. */
   readonly checkStoreAccess: () => void
   /** Changes the machine's metadata, capacity or address without restarting anything. */
   readonly reconfigure: (change: Partial<Omit<FleetMachine, 'id' | 'bootId' | 'hostId'>>) => void
@@ -197,18 +186,21 @@ const shutdownTimeoutMs = 5000
 export async function createFleet(options: FleetOptions): Promise<Fleet> {
   let machine = options.machine
   const base = await createContext(options, () => machine)
-  const readLog = options.readLog && withMaskedMessages(options.readLog, base.secretSets)
   const { streamPorts, memberDialer: dialer } = options
   const inventory = createDataInventory(base)
   const oneOffTasks = createOneOffTasks(base)
   const served = streamPorts && { ...streamPorts, inventory, openSession: oneOffTasks.track(streamPorts.openSession) }
   const serve = served && createStreamServer(served, base.secretSets, base.clock)
-  const streams = createStreamHub({ machine: machine.id, serveHere: serve, clock: base.clock })
+  const streams = createStreamHub({
+    machine: machine.id,
+    serveHere: serve,
+    hasMembers: dialer !== undefined,
+    clock: base.clock,
+  })
   const context = {
     ...base,
     inventory,
     oneOffTasks,
-    logs: readLog && createRemoteLogs(base, readLog),
     streams,
     probeMachines: createPathProber(streams, base.clock),
   }
@@ -219,7 +211,9 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const agent = config.isAgent ? here.machine : undefined
   const settings = { prefix: config.prefix, policy, version, agent, largeFileQuotaBytes }
   const workers = startWorker && createWorkerPool({ ...context, probePort: options.probePort, startWorker, settings })
-  const remoteStore = storeAccess && { list: storeAccess.list, observer: here.machine }
+  const store = storeAccess
+    ? { ...options.store, list: storeAccess.list, probeDisks: undefined, observer: here.machine }
+    : options.store
   const controllers: readonly Controller[] = [
     ...agentControllers(context),
     ...(config.engineDisabled ? [] : leaderControllers(context)),
@@ -228,7 +222,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     ...(storeAccess === undefined ? [] : [{ run: storeAccess.run }]),
     ...(dialer && serve ? [{ run: (signal: AbortSignal) => keepLinks({ ...context, dialer, serve }, signal) }] : []),
   ]
-  const { closeFeeds, ...apis } = createApis({ ...options, remoteStore }, context, workers)
+  const { closeFeeds, ...apis } = createApis({ ...options, store }, context, workers)
 
   return {
     ...apis,
@@ -250,7 +244,6 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
       const onStopped = async (): Promise<void> => {
         isRestarting = (await options.isRestarting?.()) ?? false
       }
-      signal.addEventListener('abort', () => context.logs?.stopWaiting(), { once: true })
       signal.addEventListener('abort', streams.close, { once: true })
       const services = [observed.run, registration.run]
       const failures = await runControllers(
@@ -317,9 +310,10 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const checkpointer = await openCheckpointer(options.records ?? createMemoryCheckpointStorage(), here, log)
   const { rebooter = { refusal: 'it has no means to' } } = options
   const boot = { bootId, rebootRefusal: 'refusal' in rebooter ? rebooter.refusal : undefined }
+  // The members of the embedded store report the links between them by themselves.
+  const remoteStore = options.store?.remove === undefined ? options.store : undefined
   const storeAccess =
-    options.remoteStore &&
-    createStoreAccess({ ...options.remoteStore, onChange: (): void => registration.refresh(), clock, random })
+    remoteStore && createStoreAccess({ ...remoteStore, onChange: (): void => registration.refresh(), clock, random })
   const registration = createRegistration({
     ...shared,
     machine: () => {
@@ -378,7 +372,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     versionFile: options.versionFile,
     shutdown: options.shutdown,
     rebooter,
-    storeMembers: options.store ?? options.remoteStore,
+    storeMembers: options.store,
     fileSetStorage: options.fileSetStorage,
     dataJobs: options.dataJobs,
     storeIdentity,
@@ -401,7 +395,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
 
 function createApis(
   options: FleetOptions,
-  context: Awaited<ReturnType<typeof createContext>> & Pick<ApiContext, 'logs' | 'streams' | 'probeMachines'>,
+  context: Awaited<ReturnType<typeof createContext>> & Pick<ApiContext, 'streams' | 'probeMachines'>,
   workers: WorkerPool | undefined,
 ): Pick<Fleet, 'api' | 'cachedClient'> & { readonly closeFeeds: (() => void) | undefined } {
   const { config, here, registry, observed, registration, clock } = context

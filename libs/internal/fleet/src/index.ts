@@ -31,6 +31,7 @@ export {
   copyStoreKeys,
   type FinishMigrationResult,
   finishMigration,
+  isMigrating,
   type StoreMigrationOptions,
   switchStore,
 } from './migration/migrate-store.ts'

@@ -19,7 +19,6 @@ import { cordonSchema, endedRunSchema, machineSchema, unitStateSchema } from '..
 import { rebootRequestSchema } from '../src/registry/reboot-codecs.ts'
 import { isJsonObject, unitReportSchema } from '../src/registry/stored-value.ts'
 import { timerStampSchema } from '../src/registry/timer-codec.ts'
-import { answerSchema } from '../src/remote-logs.ts'
 import { boundText, type Keys, unitKeys, viewOf } from './secret-views.ts'
 import { machineKeys } from './view-keys.ts'
 
@@ -108,10 +107,6 @@ const claims: Readonly<Record<string, Classes & { readonly schema?: unknown; rea
     valid: { source: 'operator', bootId: 'boot', atMs: 1 },
     own: 'source bootId atMs isForced windowOpensAtMs hasBegun',
     shown: 'user problem',
-  },
-  'FLEET-answers/*': {
-    schema: answerSchema,
-    shown: `problem ${below('lines', 'timeMs message program pid priority isOomKill')}`,
   },
 }
 

@@ -50,7 +50,7 @@ function withAccessCheck(store: ModelKv, machine: string, refused: string[]): Mo
 }
 
 it('an agent runs, ends, loses and leaves units without one refusal', async () => {
-  await using cluster = await startCluster({ size: 2 })
+  await using cluster = await startCluster({ size: 2, hasLogs: true })
   const { clock } = cluster
   const [member, agent] = [cluster.machine(0), cluster.machine(1)]
   const refused: string[] = []

@@ -121,25 +121,3 @@ it('a report with an infinite start time does not end the watches of clients', a
   }
   expect(await cluster.wait(readSnapshot())).toEqual(expect.arrayContaining(['state', 'synced']))
 })
-
-/** Asks for the log of the hostile machine, which replies with these lines. */
-async function readFalseLog(lines: string) {
-  const reading = connect()
-    .readLog(unit, { machineId: hostile, lines: 10 })
-    .catch((error: unknown) => error)
-  const directory = keyspace.logQuestions(hostile)
-  await cluster.clock.advance(100)
-  for (const { key } of (await cluster.store.range(directory)).entries)
-    await cluster.store.put(keyspace.logAnswer(key.slice(directory.length + 1)), `{"lines":[${lines}]}`)
-  return await cluster.wait(reading)
-}
-
-it('a log with more lines than any machine sends is refused', async () => {
-  expect(await readFalseLog(Array(1000).fill('{}').join())).toMatchObject({ lines: { length: 1000 } })
-  expect(await readFalseLog(Array(1001).fill('{}').join())).toMatchObject({
-    message: expect.stringContaining('more than 1000 lines'),
-  })
-})
-
-it('a log line with an infinite time is still readable', async () =>
-  expect(await readFalseLog('{"timeMs":1e999,"message":"x"}')).toMatchObject({ lines: [{ timeMs: 0, message: 'x' }] }))

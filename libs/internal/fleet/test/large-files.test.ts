@@ -265,10 +265,10 @@ describe('an apply', () => {
     await expect(upload).rejects.toThrow('quota of 2M')
   })
 
-  it('is refused with an external store', async () => {
+  it('is refused in a classic cluster', async () => {
     await using cluster = await openCluster({ machines: [{ largeFiles: undefined }] })
     await expect(cluster.apply({ 'web.service': unit(), server: program(1) })).rejects.toThrow(
-      /^server: .*external store/,
+      /^server is larger than 1 MiB: this needs a cluster with members/,
     )
   })
 

@@ -27,13 +27,10 @@ async function read(world: World, query: LogStreamQuery) {
 /** The number of lines on machine 1 that have one time. */
 const burst = 250
 
-describe.each([
-  ['on streams', {}],
-  ['with a machine that has no link', { unlinked: 1 }],
-])('past lines %s', (_, options) => {
+describe('past lines', () => {
   let world: World
   beforeAll(async () => {
-    world = await createStreamCluster(options)
+    world = await createStreamCluster()
     for (const index of [0, 1, 2] as const) await world.startOn(index, `web@${index}.service`)
     await world.startOn(1, 'burst.service')
     for (let timeMs = 0; timeMs < 9; timeMs++) {
@@ -100,36 +97,33 @@ it('neither reading nor following writes to the store, and a new line arrives wh
   expect(world.store.revision()).toBe(revision)
 })
 
-it.each([{}, { unlinked: 2 }])(
-  'following misses and repeats no line across new instances and lost connections: %j',
-  async (options) => {
-    await using world = await createStreamCluster(options)
-    await world.startOn(1, 'web@1.service')
-    const remote = world.remoteClient()
-    const stream = open(remote.client, { unit: 'web@.service', follow: true })
-    await expect.poll(() => world.journals[1].followers.size).toBe(1)
-    const said: string[] = []
-    const say = async (index: 1 | 2, instance: number, waitMs = 0): Promise<void> => {
-      await world.clock.advance(1)
-      for (const _ of [1, 2]) world.say(index, `web@${instance}.service`, `${said.push(`${said.length + 1}`)}`)
-      for (let waited = 0; waited < waitMs; waited += 250) await world.wait(world.clock.sleep(250))
-    }
-    await say(1, 1, 500)
-    await say(1, 2)
-    await say(1, 1, 500)
-    await world.startOn(1, 'web@2.service')
-    await say(2, 3)
-    await world.startOn(2, 'web@3.service')
-    await say(2, 3, 3000)
-    world.disconnect(1)
-    await say(1, 1, 25_000)
-    remote.disconnect()
-    await say(1, 2)
-    await say(2, 3, 5000)
-    expect(stream.messages().sort()).toEqual(said.sort())
-    expect(stream.events.map(({ kind }) => kind)).toContain('disconnected')
-  },
-)
+it('following misses and repeats no line across new instances and lost connections', async () => {
+  await using world = await createStreamCluster()
+  await world.startOn(1, 'web@1.service')
+  const remote = world.remoteClient()
+  const stream = open(remote.client, { unit: 'web@.service', follow: true })
+  await expect.poll(() => world.journals[1].followers.size).toBe(1)
+  const said: string[] = []
+  const say = async (index: 1 | 2, instance: number, waitMs = 0): Promise<void> => {
+    await world.clock.advance(1)
+    for (const _ of [1, 2]) world.say(index, `web@${instance}.service`, `${said.push(`${said.length + 1}`)}`)
+    for (let waited = 0; waited < waitMs; waited += 250) await world.wait(world.clock.sleep(250))
+  }
+  await say(1, 1, 500)
+  await say(1, 2)
+  await say(1, 1, 500)
+  await world.startOn(1, 'web@2.service')
+  await say(2, 3)
+  await world.startOn(2, 'web@3.service')
+  await say(2, 3, 3000)
+  world.disconnect(1)
+  await say(1, 1, 25_000)
+  remote.disconnect()
+  await say(1, 2)
+  await say(2, 3, 5000)
+  expect(stream.messages().sort()).toEqual(said.sort())
+  expect(stream.events.map(({ kind }) => kind)).toContain('disconnected')
+})
 
 it('a held request for the log of one unit is answered on a stream, with the next line or after 20 s', async () => {
   await using world = await createStreamCluster()
@@ -159,7 +153,7 @@ it('a machine that is down is reported as a gap, and the others are read', async
   await world.powerOff(2)
   await world.settle()
   const { messages, gaps } = await read(world, { unit: 'web@.service' })
-  expect([messages(), gaps()]).toEqual([['here'], ['it is not up']])
+  expect([messages(), gaps()]).toEqual([['here'], [expect.stringContaining('it is down')]])
 })
 
 it('the gap of a machine that a unit has left is marked', async () => {
@@ -206,10 +200,10 @@ it('a followed log ends when its user is revoked', async () => {
   expect(world.journals[1].followers.size).toBe(0)
 })
 
-it('lines whose secrets can no longer be masked go only to an admin, and never through the store', async () => {
+it('lines whose secrets can no longer be masked go only to an admin', async () => {
   const history = { unknownUntilMs: 0, uses: [{ set: 'gone', units: ['web@1.service', 'web@2.service'], untilMs: 5 }] }
   const secretHistoryFile = { read: async () => JSON.stringify(history), write: async () => undefined }
-  await using world = await createStreamCluster({ secretHistoryFile, unlinked: 2 })
+  await using world = await createStreamCluster({ secretHistoryFile })
   for (const index of [1, 2] as const) {
     await world.startOn(index, `web@${index}.service`)
     world.say(index, `web@${index}.service`, 'hunter22', { timeMs: index, program: 'hunter22' })
@@ -220,7 +214,7 @@ it('lines whose secrets can no longer be masked go only to an admin, and never t
   const readAs = (reader: FleetClient, grep?: string) =>
     read({ ...world, client: reader }, { unit: 'web@.service', grep })
   const withheld = expect.stringContaining('withheld')
-  expect((await readAs(world.client)).messages()).toEqual(['hunter22', withheld, 'later', 'later'])
+  expect((await readAs(world.client)).messages()).toEqual(['hunter22', 'hunter22', 'later', 'later'])
   const { messages, lines } = await readAs(client)
   expect(messages()).toEqual([withheld, withheld, 'later', 'later'])
   expect((await readAs(client, 'hunter')).messages()).toEqual([])
@@ -300,6 +294,16 @@ describe('a stolen agent', () => {
     await socket.send(JSON.stringify({ kind: 'start', endMs: 1, count: 0 }))
     const line = { timeMs: 1, unit: 'a.service', message: '', [field]: 'x'.repeat(50_000) }
     await socket.send(JSON.stringify({ kind: 'lines', lines: [line] }))
+    await expect.poll(stream.gaps).toEqual(['its fleetd has sent an invalid message'])
+  })
+
+  it('cannot send a line with an infinite time', async () => {
+    await using world = await createStreamCluster({ unlinked: 2 })
+    const { stream, path } = await steal(world)
+    const socket = await world.connectAs(2, path)
+    await socket.receive()
+    await socket.send(JSON.stringify({ kind: 'start', endMs: 1, count: 0 }))
+    await socket.send('{"kind":"lines","lines":[{"timeMs":1e999,"unit":"a.service","message":"x"}]}')
     await expect.poll(stream.gaps).toEqual(['its fleetd has sent an invalid message'])
   })
 

@@ -1,3 +1,4 @@
+import { type TestCluster as BareCluster, createLogNetwork, createTestCluster } from '@cluster/testing/internal'
 import {
   createApiRequest,
   machineIdAt,
@@ -10,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 let cluster: TestCluster
 beforeAll(async () => {
-  cluster = await startCluster({ size: 2, metadata: [{}, { disk: 'ssd' }] })
+  cluster = await startCluster({ size: 2, hasLogs: true, metadata: [{}, { disk: 'ssd' }] })
   await cluster.put('far.service', sleepServiceText('MachineMetadata=disk=ssd'))
   await cluster.put('nowhere.service', sleepServiceText('MachineMetadata=no=such'))
   await cluster.clock.advance(2000)
@@ -63,14 +64,34 @@ describe('the log of a unit', () => {
     const answers = await Promise.all([...Array.from({ length: 70 }, () => ask('eve')), ask()])
     expect(answers.filter(({ status }) => status !== 200)).toEqual([])
   })
+})
 
-  it('is refused while a machine has 64 open requests', async () => {
-    const answers = await Promise.all(Array.from({ length: 70 }, (_, at) => ask(`user${at}`)))
-    expect(answers.filter(({ text }) => text.includes('has 64 open requests'))).toHaveLength(6)
-    expect((await ask()).status).toBe(200)
-  })
-
-  it('leaves nothing in the store', async () => {
-    expect((await cluster.store.range('/')).entries.filter(({ key }) => /log|answers/.test(key))).toEqual([])
+describe('a classic cluster', () => {
+  it('serves the log of the machine that is asked, and refuses all that needs members with one message', async () => {
+    const streamPorts = createLogNetwork(1, () => classic.machine(0)).portsOf(0)?.streamPorts
+    await using classic: BareCluster = await createTestCluster({ machines: [{ ports: { streamPorts } }, {}] })
+    const { client, wait } = classic
+    for (const [index, { id }] of classic.machines.entries())
+      await wait(
+        client.putUnit(`on${index}.service`, { text: sleepServiceText(`MachineID=${id}`), targetState: 'launched' }),
+      )
+    await classic.settle()
+    expect((await wait(client.readLog('on0.service'))).lines).toEqual([])
+    const requests = [
+      'GET units/on1.service/log',
+      'GET logs?unit=on1.service',
+      'GET store',
+      'GET cluster-info',
+      'GET authority',
+    ]
+    for (const [method = '', path] of requests.map((line) => line.split(' '))) {
+      const reply = classic
+        .machine(0)
+        .fleet()
+        .api(createApiRequest(method, `/fleet/v1/${path}`))
+      expect((await readApiResponse(await wait(Promise.resolve(reply)))).text, path).toContain(
+        'fleetctl cluster migrate',
+      )
+    }
   })
 })

@@ -31,7 +31,7 @@ export async function createRebootWorld({ size = 3, members = size, config, mach
       hostName: `m${at}`,
       metadata: { n: `${at}` },
       ...machines[at],
-      ports: { remoteStore: { list }, ...machines[at]?.ports },
+      ports: { store: { list }, ...machines[at]?.ports },
     })),
   })
   const { keys } = world.registry.engine

@@ -129,8 +129,8 @@ it('members of the store with one host name are told apart by their IPv6 address
 })
 
 it('no machine gets a slot while the members of the store cannot be listed', async () => {
-  const remoteStore = { list: () => Promise.reject(new Error('no answer')) }
-  await using world = await createRebootWorld({ size: 2, machines: { 0: { ports: { remoteStore } } } })
+  const store = { list: () => Promise.reject(new Error('no answer')) }
+  await using world = await createRebootWorld({ size: 2, machines: { 0: { ports: { store } } } })
   await world.request([1])
   await world.clock.advance(3000)
   expect(await world.client.listReboots()).toMatchObject([{ state: 'wanted' }])

@@ -26,10 +26,7 @@ describe('an update', () => {
   })
 
   it('fails on the spare if it never gets ready, with the check and the log', async () => {
-    const readLog = async function* () {
-      yield { unit: 'web@4.service', timeMs: 1, message: 'no column "tax"' }
-    }
-    await using world = await createWorld({ machines: [0, 1, 2].map(() => ({ ports: { readLog } })) })
+    await using world = await createWorld({ logOf: () => [{ timeMs: 1, message: 'no column "tax"' }] })
     await world.apply([web('v1')])
     const before = world.invocations()
     expect(await world.apply([web('never-ready')])).toBe('rolled-back')

@@ -18,7 +18,7 @@ const keyspace = createKeyspace()
 
 /** `a.service` runs on machine 1. */
 async function start(text = sleepServiceText()): Promise<TestCluster> {
-  const cluster = await startCluster({ config: { isAgent: true } })
+  const cluster = await startCluster({ config: { isAgent: true }, hasLogs: true })
   await cluster.machine(0).stop()
   await cluster.machine(0).start({ isAgent: false })
   await cluster.ask('PUT', `/fleet/v1/cordons/${machineIdAt(0)}`, {})

@@ -1,12 +1,25 @@
 /** What a plan knows: the operator's request, the machine, and the answers to the plan's questions. */
 import type { Result } from '@cluster/prelude'
-import type { ClusterBackup, JoinCheck, JoinPreview, JoinToken } from '@cluster/trust'
+import type { ClusterBackup, EtcdCredentials, JoinCheck, JoinPreview, JoinToken } from '@cluster/trust'
 import type { Settings } from './fleet-conf.ts'
 import type { Refusal } from './refusal.ts'
 
+/** An etcd for the store, with the paths of its CA and of a client certificate. The operator is asked for the password. */
+export type EtcdRequest = {
+  readonly servers: readonly string[]
+  readonly caFile?: string | undefined
+  readonly certFile?: string | undefined
+  readonly keyFile?: string | undefined
+  readonly username?: string | undefined
+}
+
 /** A procedure with its arguments. `address` is the one at which the other machines reach this one. */
 export type SetupRequest =
-  | { readonly kind: 'init'; readonly address?: string | undefined }
+  /** Without `etcd`, the store is in the members. */
+  | { readonly kind: 'init'; readonly address?: string | undefined; readonly etcd?: EtcdRequest | undefined }
+  | { readonly kind: 'migrate'; readonly address?: string | undefined; readonly etcd?: EtcdRequest | undefined }
+  /** `isForced`: also while machines with units are missing. Their units then move. */
+  | { readonly kind: 'finish-migration'; readonly isForced?: boolean }
   | {
       readonly kind: 'join'
       readonly address?: string | undefined
@@ -80,7 +93,7 @@ export type Application = {
 /** The members' answer to an `Application`. */
 export type Admission =
   /** `granted`: the machine has the certificate. `foreseen`: a member would grant it. */
-  | ({ readonly kind: 'foreseen' | 'granted' } & JoinPreview)
+  | ({ readonly kind: 'foreseen' | 'granted'; readonly etcdCredentials?: EtcdCredentials | undefined } & JoinPreview)
   /** No member has admitted the machine: one line for each. `isUnready` if one was still starting when the wait ended. */
   | { readonly kind: 'failed'; readonly failures: readonly string[]; readonly isUnready: boolean }
 
@@ -98,6 +111,8 @@ export type Question =
   /** The first of these addresses that the machine has. */
   | { readonly kind: 'keptAddress'; readonly candidates: readonly string[] }
   | { readonly kind: 'kvdMembers' }
+  | { readonly kind: 'etcd'; readonly request: EtcdRequest }
+  | { readonly kind: 'takenPorts'; readonly address: string; readonly ports: readonly number[] }
   | { readonly kind: 'keptOut' }
   | { readonly kind: 'token' }
   | { readonly kind: 'isForeignToken'; readonly token: JoinToken; readonly localAddress: string | undefined }
@@ -127,6 +142,19 @@ export type Answers = {
   readonly keptAddress: string | null
   /** The number of members of this machine's kvd. */
   readonly kvdMembers: number
+  readonly etcd: Result<
+    {
+      readonly servers: readonly string[]
+      readonly credentials: EtcdCredentials
+      /** A cluster is paused if it has moved away, or has begun to move here. */
+      readonly content: 'none' | 'cluster' | 'paused-cluster'
+      /** It also serves a client without credentials. */
+      readonly isOpen: boolean
+    },
+    Refusal
+  >
+  /** As `unusablePorts`, for the first member. */
+  readonly takenPorts: Answers['unusablePorts']
   /** fleetd's words, if it is kept out of the cluster because another live machine has its ID. */
   readonly keptOut: { readonly message: string; readonly remedy: string } | null
   readonly token: JoinToken

@@ -1,10 +1,13 @@
 /**
  * Reads and edits the text of fleet.conf, and preserves its other lines.
  */
-import { parseConfigFile } from '@cluster/daemon'
+import { parseConfigFile, splitQuoted } from '@cluster/daemon'
 
 /** Values of fleet.conf by key. In a change, `undefined` removes the key. */
 export type Settings = Readonly<Record<string, string | undefined>>
+
+/** The items of a setting that is a list; none if it is not set. */
+export const listIn = (settings: Settings, key: string): readonly string[] => splitQuoted(settings[key] ?? '')
 
 /** As in fleetd, the last occurrence of a key wins. */
 export const parseSettings = (text: string): Settings =>

@@ -21,7 +21,7 @@ export type SetupHost = {
   /** Runs a program, and returns its exit code; undefined if it is not installed. */
   readonly runProgram: (argv: readonly [string, ...string[]], signal: AbortSignal) => Promise<number | undefined>
   /** Gets a secret from the operator. It is called only when nothing that is known so far refuses the procedure. */
-  readonly askSecret: (secret: 'token' | 'backup-key') => Promise<string>
+  readonly askSecret: (secret: 'token' | 'backup-key' | 'etcd-password') => Promise<string>
   /** Receives what happens while a procedure runs. */
   readonly notify: (notice: Notice) => void
 }

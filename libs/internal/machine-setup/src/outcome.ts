@@ -13,6 +13,7 @@ export type Notice =
   /** The members see this agent at `outer`, which it does not have. */
   | { readonly kind: 'behind-nat'; readonly outer: string }
   | { readonly kind: 'overlay-needs-ipv4' }
+  | { readonly kind: 'etcd-open' }
   | { readonly kind: 'waiting-for-members' }
   | { readonly kind: 'moved-aside'; readonly path: string; readonly to: string }
 
@@ -44,6 +45,11 @@ export const describeNotice = (notice: Notice): string =>
       { kind: 'overlay-needs-ipv4' },
       () => 'The overlay network needs IPv4, and this machine uses IPv6. Units and names work without it.',
     )
+    .with(
+      { kind: 'etcd-open' },
+      () =>
+        'This etcd also serves clients without credentials, so whoever reaches it can run units as root on every machine. Start it with --client-cert-auth, or run: etcdctl auth enable',
+    )
     .with({ kind: 'waiting-for-members' }, () => 'The members are not ready yet. Waiting for them.')
     .with({ kind: 'moved-aside' }, ({ path, to }) => `${path} was moved to ${to}`)
     .exhaustive()
@@ -62,6 +68,8 @@ export type Confirmation =
     }
   | { readonly kind: 'rejoin'; readonly store: string }
   | { readonly kind: 'recover' }
+  /** Without `etcdServers`, into the members. */
+  | { readonly kind: 'migrate'; readonly etcdServers: readonly string[] | undefined }
 
 /** `report` is for every run, and `effects` for a person who is asked the question. */
 export function describeConfirmation(confirmation: Confirmation): {
@@ -85,6 +93,14 @@ export function describeConfirmation(confirmation: Confirmation): {
       ],
       question: 'Restore?',
     }))
+    .with({ kind: 'migrate' }, ({ etcdServers }) => ({
+      report: [],
+      effects: [
+        `Copies the store to ${etcdServers === undefined ? 'this machine' : `the etcd at ${etcdServers.join(', ')}`}, and restarts fleetd here. Units keep running.`,
+        'No unit is placed or moved until the other machines have followed. Keys of the v3 API are not copied from a store that has both.',
+      ],
+      question: 'Move the store?',
+    }))
     .with({ kind: 'rejoin' }, ({ store }) => ({
       report: [],
       effects: [`Moves ${store} aside, and gets a new copy from the other members.`],
@@ -104,6 +120,8 @@ type FormerMember = { readonly machine: string; readonly name: string }
 export type Outcome =
   | { readonly kind: 'founded'; readonly address: string }
   | { readonly kind: 'grown' }
+  | { readonly kind: 'migrated'; readonly isClassic: boolean; readonly isStarted: boolean }
+  | { readonly kind: 'migration-finished' }
   | {
       readonly kind: 'joined'
       readonly url: string
@@ -147,6 +165,19 @@ export const describeOutcome = (outcome: Outcome, successorLine?: string): reado
       '  fleetctl token create --store',
       keepKey,
     ])
+    .with({ kind: 'migrated' }, ({ isClassic, isStarted }) => [
+      isStarted
+        ? 'This machine uses the new store.'
+        : 'This machine uses the new store once you have restarted its fleetd.',
+      `Print a line, and paste it on ${isClassic ? 'two more machines, which become members' : 'each other member'}, one after the other:`,
+      '  fleetctl token create --store',
+      isClassic
+        ? 'Paste a line of "fleetctl token create" on each of the rest. Then, here:'
+        : 'Agents follow by themselves. Then, here:',
+      '  fleetctl cluster migrate --finish',
+      ...(isClassic ? [keepKey] : []),
+    ])
+    .with({ kind: 'migration-finished' }, () => ['Units are placed again. No engine acts on the old store any more.'])
     .with({ kind: 'joined' }, ({ url, address, isMember, isUnchanged, successorOf, needsRestart }) => [
       isUnchanged
         ? 'This machine has a new certificate. Its configuration stays as it is.'

@@ -2,6 +2,7 @@
 import { describeHostAddressRefusal, type HostAddressRefusal } from '@cluster/daemon'
 import { newMachineIdCommand } from '@cluster/fleet-api'
 import { ClusterError } from '@cluster/prelude'
+import { etcdNamespace } from '@cluster/trust'
 import { match } from 'ts-pattern'
 import { kvdDataDirectory } from './layout.ts'
 
@@ -16,6 +17,12 @@ export type Refusal =
   | { readonly kind: 'former-member'; readonly directory: string }
   | { readonly kind: 'unknown-store' }
   | { readonly kind: 'kvd-not-alone'; readonly members: number }
+  | { readonly kind: 'etcd-unusable'; readonly reasons: readonly string[] }
+  | { readonly kind: 'etcd-in-use' }
+  | { readonly kind: 'has-units' }
+  | { readonly kind: 'store-in-etcd' }
+  | { readonly kind: 'already-embedded' }
+  | { readonly kind: 'machines-missing'; readonly machines: readonly string[] }
   | { readonly kind: 'copy-failed'; readonly to: string }
   | { readonly kind: 'store-in-use'; readonly program: 'kvd' | 'fleetd' }
   | { readonly kind: 'agent-token' }
@@ -67,11 +74,44 @@ export function describeRefusal(refusal: Refusal): { readonly message: string; r
       const { message, hint } = describeHostAddressRefusal(problem)
       return say(message, hint)
     })
+    .with({ kind: 'etcd-unusable' }, ({ reasons }) =>
+      say(
+        `etcd cannot be used: ${reasons.join(': ')}`,
+        `it needs the v3 API, and the right to read and write the prefix ${etcdNamespace}/`,
+      ),
+    )
+    .with({ kind: 'etcd-in-use' }, () =>
+      say(
+        `this etcd has a cluster already, below ${etcdNamespace}/`,
+        `to join that, paste the line of one of its tokens. If it is gone for good: etcdctl del --prefix ${etcdNamespace}/`,
+      ),
+    )
+    .with({ kind: 'has-units' }, () =>
+      say('this machine has a store already', 'to take its units and keys along: fleetctl cluster migrate --etcd URLS'),
+    )
+    .with({ kind: 'store-in-etcd' }, () =>
+      say(
+        'this member has no copy of the store, which is in etcd',
+        'repair etcd with etcdctl and etcdutl; the members then return by themselves',
+      ),
+    )
+    .with({ kind: 'already-embedded' }, () =>
+      say('the store is in the members already', 'to move it to an etcd, add --etcd URLS'),
+    )
+    .with({ kind: 'machines-missing' }, ({ machines }) =>
+      say(
+        `these machines have units, and do not use this store yet: ${machines.join(', ')}`,
+        'paste the line of a token there. If they are lost, add --force, and their units move',
+      ),
+    )
     .with({ kind: 'already-joined' }, ({ configFile }) =>
       say('this machine is in a cluster already', `see trust_dir in ${configFile}. ${toBeginAnew}`),
     )
     .with({ kind: 'store-configured' }, ({ configFile, key }) =>
-      say(`${configFile} sets ${key} already`, 'remove that line, and try again'),
+      say(
+        `${configFile} sets ${key} already`,
+        `remove that line, and try again${key === 'etcd_servers' ? '. To take the units of that cluster along, on its first machine: fleetctl cluster migrate' : ''}`,
+      ),
     )
     .with({ kind: 'former-member' }, ({ directory }) =>
       say(

@@ -30,6 +30,11 @@ export type Step =
   | { readonly kind: 'add-member'; readonly endpoints: readonly string[]; readonly peerUrl: string }
   | { readonly kind: 'request-store'; readonly request: StoreRequest }
   | { readonly kind: 'write-settings'; readonly settings: Settings }
+  /** Those that the operator has named, or that a member has sent. */
+  | { readonly kind: 'write-etcd-credentials' }
+  /** Pauses the engines, and copies the keys into `directory`, or without one into the etcd of the request. */
+  | { readonly kind: 'copy-store'; readonly directory?: string }
+  | { readonly kind: 'resume-engines'; readonly isForced: boolean }
   | { readonly kind: 'write-backup'; readonly directory: string }
   | { readonly kind: 'copy-kvd-data'; readonly directory: string }
   | { readonly kind: 'remove'; readonly paths: readonly string[] }
@@ -75,6 +80,11 @@ export const describeStep = (step: Step): readonly string[] =>
       ...Object.entries(settings).map(([key, value]) =>
         value === undefined ? `  (no ${key})` : `  ${key} = "${value}"`,
       ),
+    ])
+    .with({ kind: 'write-etcd-credentials' }, () => ['Keep the credentials for etcd beside the certificates'])
+    .with({ kind: 'copy-store' }, ({ directory = 'etcd' }) => [`Pause the engines, and copy the store to ${directory}`])
+    .with({ kind: 'resume-engines' }, ({ isForced }) => [
+      `Let the engines place units again${isForced ? '' : ', if every machine with units has followed'}`,
     ])
     .with({ kind: 'write-backup' }, ({ directory }) => [`Write the store of the backup to ${directory}`])
     .with({ kind: 'copy-kvd-data' }, ({ directory }) => [`Copy ${kvdDataDirectory} to ${directory}`])

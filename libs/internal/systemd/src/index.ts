@@ -9,7 +9,7 @@
 export { type DbusUnitManager, type DbusUnitManagerOptions, openDbusUnitManager } from './dbus-unit-manager.ts'
 export { readBootId, readMachineId } from './host.ts'
 export { readHostUnits, takeOverHostUnit } from './host-units.ts'
-export { type JournalQuery, readJournal, scanJournal } from './journal.ts'
+export { scanJournal } from './journal.ts'
 export { stopOrphanedContainers } from './orphaned-containers.ts'
 export { isRebootRequired, startRebootTarget } from './reboot.ts'
 export { runInService } from './run-in-service.ts'

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { JournalEntry, JournalScan } from '@cluster/unit-manager'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { parseJournalLine, readJournal, scanJournal } from './journal.ts'
+import { parseJournalLine, scanJournal } from './journal.ts'
 
 let folder = ''
 let journalctl = ''
@@ -67,10 +67,15 @@ describe('readEntry', () => {
   it('never throws', () => fc.assert(fc.property(fc.json(), (text) => void parseJournalLine(text, ['a.service']))))
 })
 
-describe('readJournal', () => {
+async function* read(query: Partial<JournalScan>, { signal } = new AbortController()) {
+  for await (const batch of scanJournal({ units: ['a.service'], order: 'oldest-first', ...query }, signal, journalctl))
+    yield* batch
+}
+
+describe('journalctl', () => {
   it('gives the entries in their order', async () => {
     await play(`echo '${line({ MESSAGE: 'one' })}'; echo '${line({ MESSAGE: 'two' })}'`)
-    const entries = await all(readJournal({ unit: 'a.service', lines: 10, sinceMs: 1_700_000_000_500, journalctl }))
+    const entries = await all(read({ sinceMs: 1_700_000_000_500 }))
     expect(entries.map(({ message }) => message)).toEqual(['one', 'two'])
     expect((await readFile(join(folder, 'arguments'), 'utf8')).trim().split(' ')).toEqual([
       '--output=json',
@@ -79,7 +84,6 @@ describe('readJournal', () => {
       '--quiet',
       '--no-pager',
       '--unit=a.service',
-      '--lines=10',
       '--since=@1700000000.500000',
     ])
   })
@@ -88,7 +92,7 @@ describe('readJournal', () => {
     await play(`echo '${line({ MESSAGE: 'one' })}'; exec sleep 1000`)
     const stop = new AbortController()
     const messages: string[] = []
-    for await (const { message } of readJournal({ unit: 'a.service', follow: true, signal: stop.signal, journalctl })) {
+    for await (const { message } of read({ order: 'follow' }, stop)) {
       messages.push(message)
       stop.abort()
     }
@@ -97,14 +101,14 @@ describe('readJournal', () => {
 
   it('kills journalctl when the consumer stops reading', async () => {
     await play(`echo '${line({ MESSAGE: 'one', _PID: '1' })}'; exec sleep 1000`)
-    for await (const entry of readJournal({ unit: 'a.service', follow: true, journalctl })) {
+    for await (const entry of read({ order: 'follow' })) {
       expect(entry.message).toBe('one')
       break
     }
   })
 
   it('says that journalctl is missing', async () => {
-    await expect(all(readJournal({ unit: 'a.service', journalctl }))).rejects.toMatchObject({
+    await expect(all(read({}))).rejects.toMatchObject({
       code: 'systemd/journal',
       message: expect.stringContaining('is not installed'),
     })
@@ -112,7 +116,7 @@ describe('readJournal', () => {
 
   it('says why journalctl failed', async () => {
     await play('echo "No journal files were opened" >&2; exit 1')
-    await expect(all(readJournal({ unit: 'a.service', journalctl }))).rejects.toMatchObject({
+    await expect(all(read({}))).rejects.toMatchObject({
       code: 'systemd/journal',
       message: expect.stringContaining('No journal files were opened'),
     })
@@ -120,7 +124,7 @@ describe('readJournal', () => {
 
   it('refuses names that could be options or patterns', async () => {
     for (const unit of ['*', '--help', 'a b.service', '*.service']) {
-      await expect(all(readJournal({ unit, journalctl }))).rejects.toMatchObject({ code: 'systemd/invalid-name' })
+      await expect(all(read({ units: [unit] }))).rejects.toMatchObject({ code: 'systemd/invalid-name' })
     }
   })
 })

@@ -14,18 +14,8 @@ import {
 import { wakeJournalFollowers } from './journal-wakeups.ts'
 import { journalLagMs, selectRun } from './run-entries.ts'
 
-/** Which journal entries `readJournal` yields. Only `unit` is required. */
-export type JournalQuery = {
-  readonly unit: string
-  /** Limits the result to the output of this invocation, and systemd's messages about it. `follow` is then ignored. */
-  readonly invocationId?: string | undefined
-  /** The number of most recent entries to return. Default: all. */
-  readonly lines?: number | undefined
-  /** Keeps yielding new entries until the signal aborts. Default false. */
-  readonly follow?: boolean | undefined
+type Reader = {
   readonly signal?: AbortSignal | undefined
-  /** Skips entries before this Unix time in milliseconds. */
-  readonly sinceMs?: number | undefined
   /** The path of journalctl. Default: looked up in PATH. */
   readonly journalctl?: string | undefined
 }
@@ -44,40 +34,9 @@ const outputFields =
   COREDUMP_UNIT INVOCATION_ID _SYSTEMD_INVOCATION_ID`.split(/\s+/)
 
 /**
- * Yields a unit's journal entries, oldest first. Ends after the last one (unless `follow`), or when the signal aborts.
- *
- * @throws SystemdError `systemd/journal` when journalctl is missing or fails, `systemd/invalid-name`
- */
-export async function* readJournal(query: JournalQuery): AsyncGenerator<JournalEntry> {
-  const { unit, invocationId, lines, follow = false, signal, sinceMs } = query
-  const options = [
-    `--unit=${unit}`,
-    `--lines=${lines ?? 'all'}`,
-    ...timeOption('since', sinceMs),
-    ...(follow ? followOptions : []),
-  ]
-  const batches =
-    invocationId === undefined ? runJournalctl([unit], options, query) : [await readEndOfRun(query, invocationId)]
-  for await (const entries of batches) {
-    for (const entry of entries) {
-      yield entry
-      if (signal?.aborted) return
-    }
-  }
-}
-
-async function readEndOfRun(query: JournalQuery, invocation: string): Promise<readonly JournalEntry[]> {
-  const { unit, sinceMs, lines = Number.POSITIVE_INFINITY } = query
-  const entries: JournalEntry[] = []
-  for await (const batch of scanRun({ units: [unit], invocation, sinceMs, order: 'newest-first' }, query))
-    if (entries.push(...batch) >= lines) break
-  return entries.slice(0, lines).reverse()
-}
-
-/**
  * Yields the entries of several units in batches. journalctl is held up while the caller does not read.
  *
- * @throws the errors of {@link readJournal}
+ * @throws SystemdError `systemd/journal` when journalctl is missing or fails, `systemd/invalid-name`
  */
 export function scanJournal(scan: JournalScan, signal: AbortSignal, journalctl?: string) {
   const { invocation } = scan
@@ -110,7 +69,7 @@ export async function readLastLines(unit: string, invocation: string): Promise<r
 /** Finds the run by the journal's index, and then reads the unit from shortly before it. */
 async function* scanRun(
   scan: JournalScan & { readonly invocation: string },
-  reader: Pick<JournalQuery, 'signal' | 'journalctl'>,
+  reader: Reader,
   moreUnits: readonly string[] = [],
 ): AsyncGenerator<readonly JournalEntry[]> {
   const { units, invocation, order, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY } = scan
@@ -144,7 +103,7 @@ const timeOption = (name: string, atMs: number | undefined): readonly string[] =
 async function* runJournalctl(
   units: readonly string[],
   options: readonly string[],
-  { signal, follow, journalctl = defaultJournalctl }: Pick<JournalQuery, 'signal' | 'follow' | 'journalctl'>,
+  { signal, follow, journalctl = defaultJournalctl }: Reader & { readonly follow?: boolean },
 ): AsyncGenerator<readonly JournalEntry[]> {
   for (const unit of units) requireManageableName(unit)
   const stopped = (): boolean => signal?.aborted === true

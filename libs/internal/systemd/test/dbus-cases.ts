@@ -20,7 +20,7 @@ import { diagnose, loadableUnit } from '@cluster/unit-manager'
 import { connectBus } from '../src/bus.ts'
 import { type DbusUnitManagerOptions, openDbusUnitManager } from '../src/dbus-unit-manager.ts'
 import { readBootId, readMachineId } from '../src/host.ts'
-import { readJournal } from '../src/journal.ts'
+import { scanJournal } from '../src/journal.ts'
 
 const run = promisify(execFile)
 const systemBus = '/run/dbus/system_bus_socket'
@@ -527,11 +527,15 @@ export const dbusCases: readonly DbusCase[] = [
       )
       await units.reload()
       const sinceMs = Date.now() - 1
-      const following = firstSaid(readJournal({ unit, sinceMs, follow: true, signal: AbortSignal.timeout(200_000) }))
+      async function* read(order: 'follow' | 'oldest-first') {
+        for await (const batch of scanJournal({ units: [unit], sinceMs, order }, AbortSignal.timeout(200_000)))
+          yield* batch
+      }
+      const following = firstSaid(read('follow'))
       await units.start(unit)
       const heard = await following
       ok(heard !== undefined)
-      const past = await firstSaid(readJournal({ unit, lines: 20, sinceMs }))
+      const past = await firstSaid(read('oldest-first'))
       deepStrictEqual(past, heard)
       deepStrictEqual([heard.unit, heard.priority, heard.program], [unit, 6, 'echo'])
       ok(Math.abs(heard.timeMs - sinceMs) < 60_000)

@@ -50,3 +50,11 @@ export const openMemberHistoryFiles = (storeDirectory: string): MemberHistoryFil
 })
 
 export const openSeenHistoryFile = (path: string): RecordFile<SeenHistory> => createRecordFile(path, seenSchema)
+
+const watermarkSchema = v.object({ generation: v.number(), revision: v.number() })
+
+/** The generation of an etcd, and the revision of its last lasting change, as a member has seen them. */
+export type Watermark = v.InferOutput<typeof watermarkSchema>
+
+export const openWatermarkFile = (directory: string): RecordFile<Watermark> =>
+  createRecordFile(join(directory, 'watermark'), watermarkSchema)

@@ -21,9 +21,19 @@ export {
   type TokenSummary,
 } from './cluster-authority.ts'
 export { TrustError, type TrustErrorCode } from './errors.ts'
+export {
+  type EtcdCredentials,
+  etcdDirectoryIn,
+  etcdFileIn,
+  etcdLoginOf,
+  etcdNamespace,
+  readEtcdCredentials,
+  writeEtcdCredentials,
+} from './etcd-access.ts'
+export { openExternalStore } from './external-store.ts'
 export { readConflicts } from './history-conflicts.ts'
 export { createHistoryTransport, historyPath } from './history-exchange.ts'
-export { openMemberHistoryFiles, openSeenHistoryFile } from './history-files.ts'
+export { openMemberHistoryFiles, openSeenHistoryFile, openWatermarkFile } from './history-files.ts'
 export { askJoinEndpoint, checkJoinNetwork, type JoinTarget, joinCluster, previewJoin } from './join-client.ts'
 export type { JoinCheck, JoinMember, JoinPreview, JoinRequest, JoinResponse } from './join-protocol.ts'
 export { createJoinHandler, type JoinHandlerOptions } from './join-server.ts'

@@ -1,6 +1,7 @@
 /** The JSON of `POST /join/check`, `/join/preview` and `/join`, shared by the server and the client. */
 import * as v from 'valibot'
 import { caHistorySchema } from './ca-history.ts'
+import { etcdCredentialsSchema } from './etcd-access.ts'
 
 export const joinPath = '/join'
 export const checkPath = '/join/check'
@@ -34,6 +35,8 @@ export const checkResponseSchema = v.object({
   blocked: v.array(v.object({ port, reason: v.string() })),
   members: v.array(memberSchema),
   nowMs: v.number(),
+  /** The cluster is moving to this store, so it expects machines that still use another. */
+  isMigrating: v.optional(v.boolean()),
   caHistory: caHistorySchema,
 })
 
@@ -56,9 +59,13 @@ export const joinResponseSchema = v.object({
   address: filled,
   members: v.array(memberSchema),
   caHistory: caHistorySchema,
+  /** Present if the store is in an etcd. */
+  etcdServers: v.optional(v.array(filled)),
+  /** Only for the holder of a member's token. */
+  etcdCredentials: v.optional(etcdCredentialsSchema),
 })
 
-export const previewResponseSchema = v.pick(joinResponseSchema, ['machine', 'address', 'members'])
+export const previewResponseSchema = v.pick(joinResponseSchema, ['machine', 'address', 'members', 'etcdServers'])
 
 /** A member of the store, as a joining machine sees it. */
 export type JoinMember = Readonly<v.InferOutput<typeof memberSchema>>

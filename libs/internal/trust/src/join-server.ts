@@ -7,6 +7,7 @@ import { type Clock, describeError, isClusterError } from '@cluster/prelude'
 import * as v from 'valibot'
 import type { TrustAuditEntry } from './audit.ts'
 import type { ClusterAuthority } from './cluster-authority.ts'
+import type { EtcdCredentials } from './etcd-access.ts'
 import {
   checkPath,
   checkRequestSchema,
@@ -29,6 +30,12 @@ export type JoinHandlerOptions = {
   >
   /** The current members, which a joining machine learns about. */
   readonly listMembers: () => Promise<readonly JoinMember[]>
+  /** Whether the cluster is moving to this store. Default: no. */
+  readonly isMigrating?: (() => Promise<boolean>) | undefined
+  /** Present if the store is in an etcd. */
+  readonly etcd?:
+    | { readonly servers: readonly string[]; readonly readCredentials: () => Promise<EtcdCredentials> }
+    | undefined
   readonly clock: Pick<Clock, 'nowMs'>
   /** Receives the attempts to join, both admitted and refused. */
   readonly audit?: ((entry: TrustAuditEntry) => void) | undefined
@@ -104,6 +111,7 @@ async function check(options: JoinHandlerOptions, { json, address }: Call): Prom
     blocked: blocked.flat(),
     members: [...members],
     nowMs: clock.nowMs(),
+    isMigrating: await options.isMigrating?.(),
     caHistory: [...(await authority.caHistory())],
   }
   return jsonResponse(200, response)
@@ -111,18 +119,26 @@ async function check(options: JoinHandlerOptions, { json, address }: Call): Prom
 
 const badRequest = (): HttpResponse => textResponse(400, 'the ID of a machine has 32 hex digits')
 
-async function preview({ authority, listMembers }: JoinHandlerOptions, { json, address }: Call) {
+async function preview({ authority, listMembers, etcd }: JoinHandlerOptions, { json, address }: Call) {
   const parsed = v.safeParse(joinRequestSchema, json)
   if (!parsed.success) return badRequest()
   const machine = await authority.previewAdmission({ ...parsed.output, secret: parsed.output.secret, address })
-  const response: JoinPreview = { machine, address, members: [...(await listMembers())] }
+  const response: JoinPreview = {
+    machine,
+    address,
+    members: [...(await listMembers())],
+    etcdServers: etcd && [...etcd.servers],
+  }
   return jsonResponse(200, response)
 }
 
-async function admit({ authority, listMembers }: JoinHandlerOptions, { json, address, record }: Call) {
+async function admit({ authority, listMembers, etcd }: JoinHandlerOptions, { json, address, record }: Call) {
   const parsed = v.safeParse(joinRequestSchema, json)
   if (!parsed.success) return badRequest()
   const { secret } = parsed.output
+  // Not by the role that it gets: a certificate request is no secret, and can be sent again by anyone who has seen it.
+  const hasMemberToken =
+    etcd !== undefined && secret !== undefined && (await authority.verifyToken(secret)) === 'member'
   const { machine, role, certificate, authorities } = await authority.admit({ ...parsed.output, secret, address })
   record(
     `machine ${machine}`,
@@ -136,6 +152,8 @@ async function admit({ authority, listMembers }: JoinHandlerOptions, { json, add
     revoked: joinPem(await authority.revocationLists()),
     address,
     members: [...(await listMembers())],
+    etcdServers: etcd && [...etcd.servers],
+    etcdCredentials: hasMemberToken ? await etcd.readCredentials() : undefined,
     caHistory: [...(await authority.caHistory())],
   }
   return jsonResponse(200, response)

@@ -74,6 +74,8 @@ export const tokenRecordSchema = v.object({
 export const memberRecordSchema = v.object({
   /** Whether the member can decrypt the CA's keys. */
   hasKey: v.optional(v.boolean()),
+  /** Where the member listens, if the store is in an etcd, which does not list it. */
+  peerUrl: v.optional(v.string()),
   /** The last scheduled backup, and why a later one failed. Absent until the member has tried one. */
   backup: v.optional(
     v.union([

@@ -1,7 +1,8 @@
 /**
  * Keeps a client of the store away from members that have gone back. Before it uses a member, it reads that member's
  * history. A machine that is set back breaks its connections, so it does so again after a failure, and for a new
- * connection after a pause. Members of every version serve that key.
+ * connection after a pause. A member whose etcd is set back keeps its connections, but changes its cluster ID. Members of
+ * every version serve that key.
  */
 import { trustStoreKeyPaths } from '@cluster/auth/internal'
 import {
@@ -53,6 +54,8 @@ const entrySchema = v.object({ node: v.object({ value: v.string(), modifiedIndex
 export function createStoreGuard(options: StoreGuardOptions): (client: HttpClient) => HttpClient {
   const { prefix, authorization, judge, onSilent, clock } = options
   const passed = new Map<string, Passed>()
+  /** The cluster ID with which each member has last given its history. */
+  const clusterIds = new Map<string, string | undefined>()
   const checking = new Map<string, ReturnType<typeof judge>>()
 
   const pass = (endpoint: string, position: StorePosition | undefined): void =>
@@ -75,7 +78,9 @@ export function createStoreGuard(options: StoreGuardOptions): (client: HttpClien
     const isRead = [200, 404].includes(status) && Number.isSafeInteger(index)
     const position = isRead ? positionOf(index, entry) : undefined
     const verdict = position === undefined ? 'follow' : await judge(endpoint, position)
-    if (verdict === 'follow') pass(endpoint, position)
+    if (verdict !== 'follow') return verdict
+    pass(endpoint, position)
+    if (isRead) clusterIds.set(endpoint, getHeader(headers, 'X-Etcd-Cluster-Id'))
     return verdict
   }
 
@@ -132,6 +137,15 @@ export function createStoreGuard(options: StoreGuardOptions): (client: HttpClien
       await admit(false)
       try {
         const response = await client.fetch({ ...request, onNewConnection: () => admit(true) })
+        const clusterId = getHeader(response.headers, 'X-Etcd-Cluster-Id')
+        // The caller must know the new generation before it acts on this answer.
+        if (clusterId !== undefined && clusterId !== (clusterIds.get(origin) ?? clusterId)) {
+          passed.delete(origin)
+          await admit(false).catch((cause: unknown) => {
+            response.discard()
+            throw new HttpError('http/connection-reset', `${origin} has another history now`, { cause })
+          })
+        }
         const last = passed.get(origin)
         if (last !== undefined) Object.assign(last, { answeredMs: clock.monotonicMs(), answers: last.answers + 1 })
         const index = getHeader(response.headers, 'X-Etcd-Index')

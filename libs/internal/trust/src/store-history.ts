@@ -81,6 +81,15 @@ export const emptyHistory: StoreHistory = {
   former: [],
 }
 
+/** The history of a store in an etcd. Each generation has one timeline, and no members that vote. */
+export const externalHistory = (id: string, generation: number): StoreHistory => ({
+  ...emptyHistory,
+  timelines: [{ id, index: 0, generation }],
+  branch: `etcd-${id}`,
+})
+
+export const isExternal = ({ branch }: StoreHistory): boolean => branch.startsWith('etcd-')
+
 export const lastTimeline = ({ timelines }: StoreHistory): Timeline => timelines.at(-1) ?? timelines[0]
 
 export const generationOf = (history: StoreHistory): number => lastTimeline(history).generation
@@ -151,6 +160,8 @@ export const haveDiverged = (one: StorePosition, other: StorePosition): boolean 
  */
 export function judgeStore(seen: StorePosition, store: StorePosition): 'follow' | 'behind' | 'gone-back' {
   if (generationOf(store) > generationOf(seen)) return 'follow'
+  // A member reads etcd through its quorum, and begins a generation by itself if that has gone back.
+  if (isExternal(store) && store.branch === seen.branch) return 'follow'
   if (haveDiverged(seen, store)) return 'gone-back'
   if (contains(store, seen)) return 'follow'
   return lastTimeline(store).owner === undefined ? 'behind' : 'gone-back'

@@ -8,6 +8,7 @@ import type { GrpcError, GrpcErrorCode } from '@cluster/grpc'
 import { KvError, type KvErrorCode } from '@cluster/kv'
 import { asStoreFull } from '@cluster/kv/internal'
 import { isClusterError } from '@cluster/prelude'
+import { noSpaceRemedy } from '../limits.ts'
 
 export type ClassifiedFailure = {
   readonly error: KvError
@@ -20,15 +21,14 @@ export type ClassifiedFailure = {
   readonly mayHaveExecuted: boolean
 }
 
+const tooLargeRemedy = 'store less in one key, or raise --max-request-bytes of etcd'
+
 /** etcd error messages that mean a final rejection whatever the status code, each with a hint for the operator. */
 const refusals: readonly (readonly [words: string, hint?: string])[] = [
-  [
-    'database space exceeded',
-    'etcd has used up its quota: compact and defragment it (etcdctl compact, defrag), then run etcdctl alarm disarm. Existing keys are kept',
-  ],
+  ['database space exceeded', noSpaceRemedy],
   ['corrupt cluster', 'the members of etcd hold different data: see etcdctl alarm list'],
-  ['request is too large', 'store less in one key'],
-  ['larger than max', 'store less in one key'],
+  ['request is too large', tooLargeRemedy],
+  ['larger than max', tooLargeRemedy],
   ['too many requests', 'write fewer at once'],
   ['authentication failed', 'check user and password'],
   ['already exists'],

@@ -1,4 +1,5 @@
 /** Connects to an etcd by its v3 API. */
+import type { Kv } from '@cluster/kv'
 import { createHandle } from '@cluster/prelude'
 import { createEtcdClientState, type EtcdConnectOptions, type EtcdStore } from '../connect-options.ts'
 import { untilClosed } from '../until-closed.ts'
@@ -11,19 +12,26 @@ import { createEtcd3Kv } from './etcd3.ts'
  */
 export type Etcd3ConnectOptions = Omit<EtcdConnectOptions, 'probeMs'>
 
+/** A store of the v3 API. */
+export type Etcd3Store = EtcdStore & {
+  /** The same store on the same connections. Its keys with a TTL share no lease with others, so they expire by themselves. */
+  readonly withOwnLeases: () => Kv
+}
+
 /**
  * Connects to etcd 3.4 or newer by its v3 API. Connections open with the first request. With a client certificate and
  * no username, etcd takes the user from the certificate.
  * @throws KvClientError `kv-client/invalid-endpoint`
  * @throws KvError `kv/invalid-key` for an invalid prefix
  */
-export function connectEtcd3(options: Etcd3ConnectOptions): EtcdStore {
+export function connectEtcd3(options: Etcd3ConnectOptions): Etcd3Store {
   const context = createEtcdClientState(options)
   const members = createClusterClient(context)
   const kv = createEtcd3Kv(members, context)
   const closing = new AbortController()
   return {
     ...untilClosed(kv, closing.signal),
+    withOwnLeases: () => createEtcd3Kv(members, context),
     clusterId: kv.clusterId,
     api: () => 'v3',
     endpoints: context.endpoints.inOrder,

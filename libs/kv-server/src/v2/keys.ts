@@ -166,12 +166,13 @@ const refusalOf = (permission: Exclude<AuthorizationResult, 'allowed'>): Pick<Ke
 
 type ProposeRequest = Extract<KeysRequest, { kind: 'propose' }>
 
-function requestOf(
+/** Parses the query and the body of a request. `replica` gives the time from which a TTL counts. */
+export function requestOf(
   exchange: Exchange,
   method: KeysMethod,
   path: StorePath,
   query: string,
-  replica: Replica,
+  replica: Pick<Replica, 'nowMs' | 'clockOffsetMs'>,
 ): KeysRequest {
   const hasBody = method === 'PUT' || method === 'POST'
   if (query === '' && !hasBody && method !== 'DELETE') return plainRead
@@ -198,5 +199,5 @@ function requestOf(
   return parseKeysRequest(method, path, form, { nowMs: replica.nowMs(), offsetMs: replica.clockOffsetMs() })
 }
 
-const isKeysMethod = (method: string): method is KeysMethod =>
+export const isKeysMethod = (method: string): method is KeysMethod =>
   method === 'GET' || method === 'PUT' || method === 'DELETE' || method === 'POST' || method === 'HEAD'

@@ -25,6 +25,8 @@ export function requestWithCertificate(
   }
 }
 
+/** The time in which the machines open their connections. */
+export const linkMs = 2000
 /** Only the first machines are dialled, as in a real cluster, which has few members. */
 const membersMax = 5
 
@@ -50,11 +52,9 @@ export function createLogNetwork(count: number, machineAt: (index: number) => Te
   }
 
   return {
-    portsOf(index: number): TestMachineOptions['ports'] {
-      const { scanLog, readLog } = journals[index] ?? createMemoryJournal()
+    portsOf(index: number, scanLog = (journals[index] ?? createMemoryJournal()).scanLog): TestMachineOptions['ports'] {
       const members = [...journals.keys()].slice(0, membersMax).filter((other) => other !== index)
       return {
-        readLog,
         streamPorts: {
           scanLog,
           readUsage: async () => ({ units: [] }),

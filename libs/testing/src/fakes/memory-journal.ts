@@ -1,4 +1,4 @@
-/** A journal in memory, behind the two ports by which fleetd reads logs. */
+/** A journal in memory, behind the port by which fleetd reads logs. */
 
 import type { FleetOptions } from '@cluster/fleet'
 import { createChannel } from '@cluster/prelude'
@@ -28,12 +28,19 @@ export function createMemoryJournal() {
       followers.delete(news.send)
     }
   }
-  const readLog: FleetOptions['readLog'] = async function* ({ unit, invocationId, lines }) {
-    yield* entries.filter((entry) => entry.unit === unit && isOfRun(entry, invocationId)).slice(-lines)
-  }
   const write = (entry: JournalEntry): void => {
     entries.push(entry)
     for (const follower of followers) follower(entry)
   }
-  return { scanLog, readLog, write, followers }
+  return { scanLog, write, followers }
 }
+
+/** A journal that has these lines of each unit when it is read. A follower gets no later ones. */
+export const scanFixedLog =
+  (linesOf: (unit: string) => readonly Omit<JournalEntry, 'unit'>[]): StreamPorts['scanLog'] =>
+  (scan, signal) => {
+    const journal = createMemoryJournal()
+    for (const unit of scan.units)
+      for (const line of linesOf(unit)) journal.write({ invocationId: scan.invocation, ...line, unit })
+    return journal.scanLog(scan, signal)
+  }

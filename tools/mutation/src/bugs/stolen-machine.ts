@@ -112,15 +112,6 @@ export const stolenMachineBugs: readonly PlantedBug[] = [
     test: ['libs/internal/fleet/test/false-reports.test.ts', 'an infinite start time'],
   },
   {
-    name: 'log-lines-unlimited',
-    about: 'a reply may have any number of log lines',
-    promise: ['docs/security.md', '[^claimed-lines]'],
-    file: 'libs/internal/fleet/src/remote-logs.ts',
-    find: 'lines.length <= logLinesMax',
-    replace: 'lines.length >= 0',
-    test: ['libs/internal/fleet/test/false-reports.test.ts', 'more lines than any machine sends'],
-  },
-  {
     name: 'host-name-beats-id',
     about: 'a host name takes the commands for an ID that begins with it',
     promise: ['docs/security.md', '[^claimed-name]'],

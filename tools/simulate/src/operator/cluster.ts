@@ -108,11 +108,10 @@ export function createCluster(
           : 'connection refused',
       largeFiles: network.members.size === 0 ? undefined : largeFilesOf,
       ports: {
-        ...(Number(memberCount) > 0 && { [isAgent ? 'remoteStore' : 'store']: membership }),
+        ...(Number(memberCount) > 0 && { store: isAgent ? { ...membership, remove: undefined } : membership }),
         // On an external store there are no links, so a fleetd has streams only to its own machine.
         ...(Number(memberCount) > 0 && linkPorts),
         streamPorts,
-        readLog: async function* () {},
         probePort,
       },
     })

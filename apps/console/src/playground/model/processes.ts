@@ -14,7 +14,6 @@ export type Processes = {
   /** Lets one second pass. */
   readonly tick: () => void
   readonly health: HealthScript
-  readonly readLog: NonNullable<FleetOptions['readLog']>
   readonly streamPorts: NonNullable<FleetOptions['streamPorts']>
   /** Ends the unit's main process with SIGSEGV, after it has logged `message`. */
   readonly crash: (unit: string, message: string) => void
@@ -83,10 +82,6 @@ export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
     health: ({ unit, text }) => {
       if (ageMs(unit) < warmUpMs) return 'connection refused'
       return unresolvedHost(text) && 'GET /healthz: 500'
-    },
-    async *readLog({ unit, invocationId, lines, sinceMs = 0 }) {
-      const isOfRun = (entry: JournalEntry) => invocationId === undefined || entry.invocationId === invocationId
-      yield* (journals.get(unit) ?? []).filter((entry) => entry.timeMs >= sinceMs && isOfRun(entry)).slice(-lines)
     },
     streamPorts: {
       async *scanLog({ units, invocation, order, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY }, signal) {

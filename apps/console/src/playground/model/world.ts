@@ -193,7 +193,7 @@ export function createWorld(startMs: number, config: FleetConfig) {
         ...{ id: machineIdOf(spec.name), hostName: spec.name, publicIp: address, metadata: spec.metadata },
         capacity: spec.capacity,
         ports: {
-          ...{ readLog: processes.readLog, streamPorts: processes.streamPorts, memberDialer: dialerOf(index) },
+          ...{ streamPorts: processes.streamPorts, memberDialer: dialerOf(index) },
           ...{ store: membership, certificates },
         },
       })

@@ -51,6 +51,9 @@ export function createUnitStatePublisher(
   /** Completion records (`job/N/ended`) that were written, but that the registry watch has not delivered yet. */
   const writtenEnds = new Map<string, string>()
 
+  /** Units whose state waits until the store has them again, as after it has lost data. */
+  const unknownUnits = new Set<string>()
+
   observed.onChange(({ keys, resync }, view) => {
     if (resync) {
       // Published keys may have expired meanwhile. Restart from the states that the registry has for this machine, so
@@ -67,6 +70,7 @@ export function createUnitStatePublisher(
       if (meaning.kind === 'ended') writtenEnds.delete(meaning.unit)
       if (meaning.kind === 'machine-text' && meaning.machine === machine) trigger.notify()
       if (meaning.kind === 'job-object' && view.units.get(meaning.unit)?.skipsRun) trigger.notify()
+      if (meaning.kind === 'job-object' && unknownUnits.has(meaning.unit)) trigger.notify()
       if (meaning.kind !== 'unit-state' || meaning.machine !== machine) continue
       const [value, last] = [view.storedStates.get(meaning.unit)?.get(machine), published.get(meaning.unit)]
       if (value !== undefined && last === undefined && context.config.seesSlice) {
@@ -102,7 +106,7 @@ export function createUnitStatePublisher(
     switch (task.kind) {
       case 'put-state': {
         // The store refuses an agent's first state of a unit that was destroyed meanwhile.
-        if (context.config.isAgent && last.state === undefined && !exists(unit)) return undefined
+        if (context.config.isAgent && last.state === undefined && !exists(unit)) return void unknownUnits.add(unit)
         await registry.publishState(unit, task.state, stateTtlSeconds, signal).catch(async (error: unknown) => {
           if (isStoreFullError(error)) await renewPublishedState(unit, last, signal)
           throw error
@@ -166,6 +170,7 @@ export function createUnitStatePublisher(
     const nowMs = clock.monotonicMs()
     const { states, undecided, launched, ends, changesAtMs } = report(view, runtimes, all, nowMs, pausing)
     const plan = planStatePublishing({ states, undecided, launched, published, nowMs, refreshMs })
+    unknownUnits.clear()
     let didFail = false
     const attempt = async (unit: string, work: () => Promise<void>): Promise<void> => {
       try {

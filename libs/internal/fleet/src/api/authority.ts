@@ -4,11 +4,9 @@ import { describeError, isClusterError } from '@cluster/prelude'
 import { agentOnlyDenialMessage } from './access.ts'
 import type { AuthorityPort } from './authority-port.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
-import { errorReply } from './reply.ts'
+import { checkCopiesWithout } from './large-files.ts'
+import { errorReply, noMembersReply } from './reply.ts'
 import { removeMember } from './store.ts'
-
-const noAuthority =
-  'this cluster has no CA of its own, because it was not made by "fleetctl cluster init". Back up its store with "kvctl backup" or etcd\'s tools'
 
 type Handle<Name extends RouteName> = (
   context: ApiContext & { readonly authority: AuthorityPort },
@@ -20,7 +18,7 @@ const withAuthority =
   <Name extends RouteName>(handle: Handle<Name>): RouteHandler<Name> =>
   async ({ authority, ...context }, call) => {
     if (authority === undefined)
-      return errorReply(409, context.agent === undefined ? noAuthority : agentOnlyDenialMessage)
+      return context.agent === undefined ? noMembersReply() : errorReply(409, agentOnlyDenialMessage)
     try {
       return await handle({ ...context, authority }, call)
     } catch (error) {
@@ -44,9 +42,13 @@ const revokeMachine = withAuthority<'revokeMachine'>(
     // The member is removed first: the store may need its vote to commit the removal.
     // `list` waits for a member that is down, which would slow down the revocation of many agents.
     const mayBeMember = (await clusterInfo?.())?.members.some(({ machineId }) => machineId === name) !== false
-    const member = (mayBeMember ? await store?.list() : undefined)?.find((one) => one.name === name)
-    if (member !== undefined) await authority.checkKey()
-    const refusal = member && (await removeMember(context, member.id, signal))
+    const voter = (mayBeMember && store?.remove ? await store.list() : undefined)?.find((one) => one.name === name)
+    const isMember = store?.remove === undefined ? mayBeMember : voter !== undefined
+    if (isMember) await authority.checkKey()
+    const refusal =
+      voter === undefined
+        ? await (isMember ? checkCopiesWithout(context, name, signal) : undefined)
+        : await removeMember(context, voter.id, signal)
     if (refusal !== undefined) return refusal
     return (await authority.revoke(name, keep)) ? undefined : errorReply(409, `no machine has had the ID ${name}`)
   },

@@ -21,7 +21,6 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 import type { AccessRules, CredentialUsage } from '../registry/codec.ts'
 import type { EventSubject } from '../registry/event-codec.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { RemoteLogs } from '../remote-logs.ts'
 import type { Vault } from '../secrets/vault.ts'
 import type { StreamHub } from '../streams/hub.ts'
 import type { ProbeMachines } from '../streams/probe-paths.ts'
@@ -56,14 +55,19 @@ export type ListCertificates = (signal: AbortSignal) => Promise<readonly FleetCe
 
 /** Membership operations of a store that is embedded in fleetd. */
 export type StoreMembers = {
-  /** The members of the store, with their health. */
-  readonly list: () => Promise<readonly FleetStoreMember[]>
+  /** The members of the store, with their health. `isUpstream` marks those of an etcd behind the members of the cluster. */
+  readonly list: () => Promise<readonly (FleetStoreMember & { readonly isUpstream?: true | undefined })[]>
   /** Why this machine's own member is down, while it works through the others. */
   readonly localProblem?: () => string | undefined
   /** Makes a write that changes nothing but must be flushed. Resolves to whether it was committed, and never rejects. */
   readonly probeDisks?: (() => Promise<boolean>) | undefined
-  /** Removes a member for good. Rejects if the rest would have no quorum, unless `isForced` is set. */
-  readonly remove: (id: string, options: { readonly isForced: boolean }) => Promise<void>
+  /** When the store was last found to have gone back, in milliseconds since the Unix epoch, while that is news. */
+  readonly restoredAtMs?: (() => number | undefined) | undefined
+  /**
+   * Removes a member for good. Rejects if the rest would have no quorum, unless `isForced` is set. Absent unless this
+   * fleetd is one of the members.
+   */
+  readonly remove?: ((id: string, options: { readonly isForced: boolean }) => Promise<void>) | undefined
 }
 
 export type PortQuestion = { readonly address: string; readonly port: number; readonly timeoutMs: number }
@@ -120,7 +124,6 @@ export type ApiContext = {
   readonly metricsText?: (() => Promise<string>) | undefined
   /** The sources of `GET watch`; absent when the API runs without a daemon (`createStoreClient`). */
   readonly openFeeds?: OpenFeeds | undefined
-  readonly logs?: RemoteLogs | undefined
   /** Absent when the API runs without a daemon. */
   readonly streams?: StreamHub | undefined
   /** Present on a member, but not in a worker thread. */
@@ -137,10 +140,8 @@ export type ApiContext = {
   readonly certificates?: ListCertificates | undefined
   /** The cluster's CA and its backups. Absent unless this is a member of a cluster with its own CA. */
   readonly authority?: AuthorityPort | undefined
-  /** Lists and changes the store's members. Absent if the store is external, or is embedded without peers. */
-  readonly store?: StoreMembers | undefined
-  /** Lists the members of a store of which this fleetd is not a member. `createFleet` sets `observer` to the machine's ID. */
-  readonly remoteStore?: (Pick<StoreMembers, 'list' | 'probeDisks'> & { readonly observer?: string }) | undefined
+  /** The store's members. Absent if it is embedded without peers. `createFleet` sets `observer` to the machine's ID. */
+  readonly store?: (StoreMembers & { readonly observer?: string }) | undefined
   /** Makes the members flush soon, so that a later status shows a faulty disk. It limits its own rate. */
   readonly startDiskProbe?: (() => void) | undefined
   /** The stale members and second clusters that the members have found. It needs no quorum, and never rejects. */

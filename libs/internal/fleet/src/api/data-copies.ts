@@ -159,9 +159,8 @@ async function ask(
   request: StreamRequest,
   signal: AbortSignal,
 ) {
-  if (!view.machines.has(machine)) throw new FleetError('fleet/stream', 'its fleetd does not answer')
-  if (!streams?.reaches(machine))
-    throw new FleetError('fleet/stream', 'this fleetd has no link to its machine; run the command there')
+  if (streams === undefined || !view.machines.has(machine))
+    throw new FleetError('fleet/stream', 'its fleetd does not answer')
   const stream = await streams.open(machine, request, signal)
   return (await receiveReply(stream, copyResultSchema).finally(stream.close)).copies
 }

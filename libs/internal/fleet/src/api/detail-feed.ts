@@ -19,10 +19,7 @@ import { createUnitTimes } from './unit-times.ts'
 import { createViewEvents } from './view-events.ts'
 
 type DetailFeedOptions = SchedulingContext &
-  Pick<
-    ApiContext,
-    'registry' | 'events' | 'isServing' | 'agent' | 'certificates' | 'store' | 'remoteStore' | 'storeConflicts'
-  > & {
+  Pick<ApiContext, 'registry' | 'events' | 'isServing' | 'agent' | 'certificates' | 'store' | 'storeConflicts'> & {
     readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
     readonly clock: Clock
     /** The ID of this machine. */

@@ -19,10 +19,7 @@ export const exec: RouteHandler<'exec'> = async (context, call) => {
   if (view === undefined) return unitNotFoundReply()
   const machine = chooseMachine(view, unit, input.machineId)
   if (typeof machine !== 'string') return machine
-  if (!streams.reaches(machine)) {
-    const causes = 'it is down, cannot reach port 2381, or has not joined by a token'
-    return errorReply(409, `machine ${machine} has no stream connection to this fleetd: ${causes}`)
-  }
+  if (!streams.reaches(machine)) return errorReply(409, `cannot run it on machine ${machine}: ${streams.whyUnreached}`)
   const mode = input.isTask ? 'task' : 'exec'
   // Arguments may be passwords, so only the program is recorded.
   const change = `${mode} ${excerpt(input.command[0] ?? '')} on ${machine}`

@@ -8,7 +8,7 @@ import { forEachLimited } from '../for-each-limited.ts'
 import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
 import { chargedBytes, type LargeFileRecord, renewed, updateRecord } from '../registry/large-files.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
-import { customReply, type ErrorReply, errorReply, refusalReply } from './reply.ts'
+import { customReply, type ErrorReply, errorReply, noMembersReply, refusalReply } from './reply.ts'
 
 function checkQuota(
   view: ClusterView,
@@ -23,7 +23,7 @@ function checkQuota(
 export const putLargeFile: RouteHandler<'putLargeFile'> = async (context, { name, input, request, user, signal }) => {
   const { largeFiles, largeFileQuotaBytes, readView } = context
   const { sizeBytes, offset } = input
-  if (largeFiles === undefined || largeFileQuotaBytes === undefined) return refusalReply({ kind: 'no-members' })
+  if (largeFiles === undefined || largeFileQuotaBytes === undefined) return noMembersReply()
   if (sizeBytes < 1 || sizeBytes > revisionLimits.largeFileBytesMax)
     return errorReply(413, `a large file has 1 to ${revisionLimits.largeFileBytesMax} bytes`)
   const admit = async (): Promise<ErrorReply | undefined> => {

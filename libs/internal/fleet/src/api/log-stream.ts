@@ -6,7 +6,7 @@ import { isAdmin } from './access.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { findCurrentPlaces, findPlaces, singleUnitOf } from './log-places.ts'
 import { untilAccessEnds } from './reauthorize.ts'
-import { customReply, errorReply } from './reply.ts'
+import { customReply, errorReply, noMembersReply } from './reply.ts'
 
 type Query = RouteInput<Routes['streamLogs']>
 
@@ -18,9 +18,9 @@ const gatherMs = 100
 const lastLinesMs = 2000
 
 export const streamLogs: RouteHandler<'streamLogs'> = async (context, call) => {
-  const { logs, streams, clock } = context
+  const { streams, clock } = context
   const { input: query, request, user, guard, nextTurn } = call
-  if (logs === undefined || streams === undefined) return errorReply(404, '')
+  if (streams === undefined) return errorReply(404, '')
   if ((query.unit === undefined) === (query.application === undefined))
     return errorReply(400, 'expect either "unit" or "application"')
   if (query.follow && (query.untilMs ?? query.invocation) !== undefined)
@@ -31,6 +31,7 @@ export const streamLogs: RouteHandler<'streamLogs'> = async (context, call) => {
     return errorReply(409, `no machine has had ${query.unit ?? `a unit of ${query.application}/`}`)
   if (machines.length > logMachinesMax)
     return errorReply(400, `these logs are on more than ${logMachinesMax} machines: name one machine, or fewer units`)
+  if (!streams.hasMembers && !machines.every(streams.reaches)) return noMembersReply()
   const refusalFor = (machine: string) => guard({ action: 'read', logOf: machine })
   const [refusal, ...others] = machines.map(refusalFor)
   if (refusal !== undefined && !others.includes(undefined)) return refusal
@@ -55,7 +56,6 @@ export const streamLogs: RouteHandler<'streamLogs'> = async (context, call) => {
   }
   const reader = {
     ...context,
-    logs,
     streams: { ...streams, open: admitted.open },
     user,
     isAdmin: isAdmin(call),

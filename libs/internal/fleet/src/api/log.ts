@@ -1,17 +1,16 @@
 /** `units/N/log`, an extension of fleet's API: fetches a unit's log from the machine that runs it. */
 
 import { isClusterError } from '@cluster/prelude'
-import { logLinesMax } from '../remote-logs.ts'
-import { readRecentLines } from '../streams/recent-lines.ts'
+import { logLinesMax, readRecentLines } from '../streams/recent-lines.ts'
 import { isAdmin } from './access.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
 import { lookUpUnit, unitNotFoundReply } from './units.ts'
 
 export const readLog: RouteHandler<'readLog'> = async (context, call) => {
-  const { registry, logs, streams } = context
+  const { registry, streams } = context
   const { name, input, request, signal, user, guard } = call
-  if (logs === undefined || streams === undefined) return errorReply(404, '')
+  if (streams === undefined) return errorReply(404, '')
   // `?follow` needs no value.
   const { lines = 10, afterMs, machineId, follow = request.query.has('follow') } = input
   const stored = await lookUpUnit(registry, name, signal)
@@ -27,11 +26,11 @@ export const readLog: RouteHandler<'readLog'> = async (context, call) => {
   }
   try {
     const query = { unit: name, lines: Math.min(lines, logLinesMax), afterMs }
-    const reader = { ...context, logs, streams, user, isAdmin: isAdmin(call), nextTurn: call.nextTurn }
+    const reader = { ...context, streams, user, isAdmin: isAdmin(call), nextTurn: call.nextTurn }
     const reading = readRecentLines(reader, machine, { ...query, follow }, signal)
     return { machineId: machine, lines: await call.whileIdle(reading) }
   } catch (error) {
-    if (!isClusterError(error, 'fleet/no-log') && !isClusterError(error, 'fleet/stream')) throw error
-    return errorReply(409, [error.message, ...(error.hint === undefined ? [] : [error.hint])].join('; '))
+    if (!isClusterError(error, 'fleet/stream')) throw error
+    return errorReply(409, `cannot read the log on machine ${machine}: ${error.message}`)
   }
 }

@@ -78,7 +78,7 @@ export const rebootHandlers: {
  * a second member could reboot beside it. Afterwards the leader sees for itself what is missing.
  */
 async function goingDownRefusal(
-  { readView, store, remoteStore }: ApiContext,
+  { readView, store }: ApiContext,
   request: RebootRequest,
   slot: RebootSlot | undefined,
   signal: AbortSignal,
@@ -88,7 +88,7 @@ async function goingDownRefusal(
   const [view, id] = [await readView(1, signal), slot.machine]
   const bootId = view.machines.get(id)?.bootId
   const isMemberUp = async (): Promise<boolean> =>
-    locateStoreMembers(view, (await (store ?? remoteStore)?.list().catch(() => [])) ?? []).some(
+    locateStoreMembers(view, (await store?.list().catch(() => [])) ?? []).some(
       ({ machines, isHealthy }) => isHealthy && machines.includes(id),
     )
   if (bootId === undefined ? !(await isMemberUp()) : bootId !== slot.bootId) return undefined
@@ -129,18 +129,13 @@ function refusalOf({ machines, records }: ClusterView, id: string): RefusalFact 
   return detail === undefined ? undefined : { kind: 'reboot-disabled', machine: id, detail }
 }
 
-async function warningsOf(
-  { store, remoteStore, describeServer }: ApiContext,
-  view: ClusterView,
-  ids: readonly string[],
-) {
+async function warningsOf({ store, describeServer }: ApiContext, view: ClusterView, ids: readonly string[]) {
   const effect = 'no unit can be started or moved meanwhile, and units with AtMostOne=true stop'
   if (new Set([...view.machines.keys(), ...view.records.machineRecord.keys()]).size === 1)
     return ['The cluster has only this machine: all units are down during the reboot, whatever their budgets.']
-  const port = store ?? remoteStore
   // Without the port, this fleetd embeds a store without peers.
   const own = { id: '', name: describeServer?.().hostName ?? '', peerUrls: [], leads: true, votes: true }
-  const members = port === undefined ? [own] : await port.list().catch(() => [])
+  const members = store === undefined ? [own] : await store.list().catch(() => [])
   const voters = locateStoreMembers(view, members).filter(({ votes }) => votes)
   if (voters.length > 2) return []
   const hit = ids.filter((id) => voters.some(({ machines }) => machines.includes(id)))

@@ -3,6 +3,7 @@ import type { FleetRefusal, RefusalFact } from '@cluster/fleet-api'
 import { backupSecretName, describeRefusal, destroyingRefusal, type RefusalText } from '@cluster/rollout'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { renderBytes } from '../large-files/partial-copy.ts'
+import { needsMembers } from '../needs-members.ts'
 
 type Of<Kind extends RefusalFact['kind']> = RefusalFact & { readonly kind: Kind }
 type MachineNamer = (id: string) => string
@@ -190,11 +191,10 @@ function describe(refusal: RefusalFact, nameOf: MachineNamer): RefusalText {
         hint: `${unsafeDataHint(refusal)}; or add --force, and start no unit on that data`,
       }
 
-    case 'no-members':
-      return {
-        text: `${fileOf(refusal)}files above 1 MiB are kept on the members' disks, but this cluster has an external store`,
-        hint: 'put the file into an image or a package, or use a cluster that "fleetctl cluster init" has made',
-      }
+    case 'no-members': {
+      const subject = refusal.source === undefined ? '' : `${refusal.source} is larger than 1 MiB: `
+      return { ...needsMembers, text: subject + needsMembers.text }
+    }
     case 'large-file-quota': {
       const [added, quota, used] = [refusal.addedBytes, refusal.quotaBytes, refusal.usedBytes].map(renderBytes)
       return {

@@ -31,6 +31,9 @@ export function refusalReply(
   return { ...errorReply(status, renderRefusals(refusals).join('\n')), refusals }
 }
 
+/** The reply of a classic cluster to a request that needs members. */
+export const noMembersReply = (status = 409): ErrorReply => refusalReply({ kind: 'no-members' }, { status })
+
 /** A route's reply with extra headers, or with a status other than 200 (204 if it has no body). */
 export type CustomReply<Value> = {
   readonly kind: 'custom-reply'

@@ -9,7 +9,7 @@ import type { AccessRules, AccessUser, UserSession } from '../registry/codec.ts'
 import { agentOnlyDenialMessage, createSecret, denialReply, hashOf, stranger } from './access.ts'
 import type { RouteHandler } from './context.ts'
 import { changeCredentials, sessionId, validCredentialsOf, withUse } from './credentials.ts'
-import { errorReply } from './reply.ts'
+import { errorReply, noMembersReply } from './reply.ts'
 
 /** The most sessions of one user, and the most unused codes. One more removes the least recently used. */
 const sessionsMax = 16
@@ -19,8 +19,7 @@ const defaultRoles = ['viewer']
 
 export const getClusterInfo: RouteHandler<'clusterInfo'> = async ({ clusterInfo, agent }) => {
   if (agent !== undefined) return errorReply(404, agentOnlyDenialMessage)
-  const message = 'this cluster has no certificates of its own: it was not made by "fleetctl cluster init"'
-  return (await clusterInfo?.()) ?? errorReply(404, message)
+  return (await clusterInfo?.()) ?? noMembersReply(404)
 }
 
 export const createLoginCode: RouteHandler<'createLoginCode'> = async (

@@ -6,32 +6,24 @@ import { listProbedMembers } from '../disk-probe.ts'
 import { FleetError } from '../errors.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { checkCopiesWithout } from './large-files.ts'
-import { type ErrorReply, errorReply } from './reply.ts'
-
-const noMembers = (): ErrorReply =>
-  errorReply(404, 'this store has no members to show: its cluster was not made by "fleetctl cluster init"')
+import { type ErrorReply, errorReply, noMembersReply } from './reply.ts'
 
 export const getStoreStatus: RouteHandler<'store'> = async (context) => {
   const membership = await readStoreMembership(context)
   context.startDiskProbe?.()
-  return membership ?? noMembers()
+  return membership ?? noMembersReply(404)
 }
 
 /** `undefined` if the store is embedded without peers. */
-export async function readStoreMembership(
-  context: Pick<ApiContext, 'store' | 'remoteStore' | 'storeConflicts' | 'agent'>,
-) {
-  const { store, remoteStore, storeConflicts, agent } = context
-  const [listed, found = []] = await Promise.all([
-    (store ?? remoteStore)?.list().catch(explainIsolation),
-    storeConflicts?.(),
-  ])
+export async function readStoreMembership(context: Pick<ApiContext, 'store' | 'storeConflicts' | 'agent'>) {
+  const { store, storeConflicts, agent } = context
+  const [listed, found = []] = await Promise.all([store?.list().catch(explainIsolation), storeConflicts?.()])
   if (listed === undefined) return undefined
-  const members = listed.map((member) => withConflicts(member, found))
+  const members = listed.map(({ isUpstream, ...member }) => withConflicts(member, found))
   const conflicts = found.length === 0 ? undefined : found
-  // Only a store inside fleetd has agents.
-  const isExternal = (store === undefined && agent === undefined) || undefined
-  const observer = members.some(({ unreachedPort }) => unreachedPort !== undefined) ? remoteStore?.observer : undefined
+  const isExternal =
+    (agent === undefined ? store?.remove === undefined : listed.some(({ isUpstream }) => isUpstream)) || undefined
+  const observer = members.some(({ unreachedPort }) => unreachedPort !== undefined) ? store?.observer : undefined
   return {
     isExternal,
     mayFail: failureTolerance(members),
@@ -39,6 +31,7 @@ export async function readStoreMembership(
     observer,
     conflicts,
     localProblem: store?.localProblem?.(),
+    restoredAtMs: store?.restoredAtMs?.(),
   }
 }
 
@@ -68,7 +61,9 @@ export async function removeMember(
   { isForced = false, isDryRun }: Parameters<typeof removeStoreMember>[1]['input'] = {},
 ): Promise<ErrorReply | undefined> {
   const { store, clock } = context
-  if (store === undefined) return noMembers()
+  if (store === undefined) return noMembersReply(404)
+  if (store.remove === undefined)
+    return errorReply(409, `fleetd is no member of this store. If that is an etcd: etcdctl member remove ${id}`)
   const members = await listProbedMembers(store, clock)
   const leaving = members.find((member) => member.id === id)
   if (leaving === undefined) return errorReply(404, `the store has no member ${id}`)

@@ -3,6 +3,7 @@
  * store as lost, and move their units. So both stores get a very high engine version during the switch, which makes
  * every engine, including fleet's own, stop scheduling.
  */
+import { trustStoreKeyPaths } from '@cluster/auth/internal'
 import type { Key, Kv, KvEntry } from '@cluster/kv'
 import { isKeyUnderPrefix } from '@cluster/kv/internal'
 import { type Clock, isClusterError } from '@cluster/prelude'
@@ -18,6 +19,8 @@ export type StoreMigrationOptions = {
   readonly keyspace: Keyspace
   /** Further prefixes to copy, such as flannel's. */
   readonly prefixes: readonly Key[]
+  /** The cluster keeps its members and its CA, so their records are copied too, and so is every key that is not hidden. */
+  readonly keepsMembers?: boolean | undefined
   readonly clock: Clock
 }
 
@@ -175,18 +178,23 @@ async function isSameStore(
   return found?.value === value
 }
 
-async function compare({ from, to, keyspace, prefixes }: StoreMigrationOptions, signal?: AbortSignal) {
+async function compare({ from, to, keyspace, prefixes, keepsMembers }: StoreMigrationOptions, signal?: AbortSignal) {
+  const ofMembers = keepsMembers ? [keyspace.trust, trustStoreKeyPaths(keyspace.trust).authority, '/'] : []
   const read = async (store: Kv, prefix: Key): Promise<readonly KvEntry[]> => {
     const { entries } = await store.range(prefix, signal)
+    // A listing of the v3 API also has the keys that one of the v2 API hides.
+    if (prefix === '/') return entries.filter(({ key }) => !key.includes('/_') && !key.startsWith(keyspace.prefix))
     const isOwn = prefix === keyspace.prefix || prefix === keyspace.data
-    return isOwn ? entries.filter((entry) => isLasting(entry, keyspace)) : entries
+    const isCopied = (entry: KvEntry): boolean =>
+      isLasting(entry, keyspace) && (keepsMembers === true || !isOfMembers(entry, keyspace))
+    return isOwn ? entries.filter(isCopied) : entries
   }
   // Copy password hashes only if there are any, because the store's user may not be allowed to read their prefix.
   const { users } = decodeAccessRules((await from.get(keyspace.access, signal))?.value)
   const passwords = [...users.values()].some(({ passwordId }) => passwordId !== undefined) ? [keyspace.passwords] : []
   const data = (await mayLackData(from, keyspace, signal)) ? [] : [keyspace.data]
   return Promise.all(
-    [keyspace.prefix, ...data, ...passwords, ...prefixes].map(async (prefix) => {
+    [keyspace.prefix, ...data, ...passwords, ...ofMembers, ...prefixes].map(async (prefix) => {
       const [source, target] = await Promise.all([read(from, prefix), read(to, prefix)])
       return { entries: source.length, plan: planCopy(source, target) }
     }),
@@ -205,13 +213,17 @@ async function mayLackData(from: Kv, keyspace: Keyspace, signal?: AbortSignal): 
 
 /** Whether the entry is copied: it has no TTL, and is no machine key, engine lease or engine version. */
 function isLasting({ key, ttlSeconds }: KvEntry, keyspace: Keyspace): boolean {
-  // The CA is not copied, so nothing would keep its addresses up to date in the new store.
-  if (isKeyUnderPrefix(key, keyspace.certified)) return false
   const { kind } = keyspace.parse(key)
-  // The new store has no members with these files. Without their records, `status` and `apply` say so.
-  if (kind === 'large-file') return false
   return ttlSeconds === undefined && kind !== 'machine' && kind !== 'engine-lease' && kind !== 'engine-version'
 }
+
+/** The certified addresses, and the records of large files. In a store without members, nothing would keep them true. */
+const isOfMembers = ({ key }: KvEntry, keyspace: Keyspace): boolean =>
+  isKeyUnderPrefix(keyspace.certified, key) || keyspace.parse(key).kind === 'large-file'
+
+/** Whether the engines of this store are paused for a migration. */
+export const isMigrating = async (kv: Kv, keyspace: Keyspace): Promise<boolean> =>
+  (await kv.get(keyspace.engineVersion))?.value === heldVersion
 
 /** Waits until the engine lease has expired. A paused engine may finish its plan, but no longer renews the lease. */
 async function engineStandsDown({ from, keyspace, clock }: StoreMigrationOptions, signal?: AbortSignal): Promise<void> {

@@ -17,8 +17,6 @@ const stored = new Map([
   ['/f/job/theirs/target', 'you'],
   ['/f/job/global/came-from', 'me'],
   ['/f/states/destroyed/me', '{}'],
-  ['/f/log/me/mine', '{}'],
-  ['/f/log/you/theirs', '{}'],
 ])
 const facts: AgentAuthContext = {
   machine: 'me',
@@ -74,7 +72,6 @@ function mayNaively(request: Exclude<StoreRequest, { kind: 'route' }>): boolean 
     const hasTtl = request.ttlSeconds === undefined ? isPermanent && wasMine : [30, 300, 301, 3601].includes(ttlSeconds)
     return isConditional && value === 'me' && hasTtl && (wasMine || (replaces === undefined && !is('.*/unknown')))
   }
-  if (is('/f-answers/mine')) return ttlSeconds === 30 && !isConditional && replaces === undefined
   if (is('/f/claims/[^/]+/me'))
     return [30, 300, 301].includes(ttlSeconds) && (replaces !== undefined || is('.*/mine/me'))
   if (ttlSeconds !== 300 && ttlSeconds !== 30) return false
@@ -128,7 +125,6 @@ it('the CA, secrets, passwords and logs are stored where an agent cannot read th
     keyspace.secretValue('shop', 'pw@1'),
     keyspace.grant('you', 'ab'),
     keyspace.password('ann'),
-    keyspace.logAnswer('mine'),
     keyspace.eventLogs,
   ])
     expect(authorizeAgentRequest(agentRights, { kind: 'read', key }, facts).kind, key).toBe('deny')

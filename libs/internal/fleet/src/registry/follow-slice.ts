@@ -182,11 +182,7 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, options: FollowMachineKey
         units.set(name, part)
       }
       if (update.resync || isRewound || !own.every((part) => isCurrent(part, assignment?.machine))) {
-        own = await Promise.all([
-          kv.range(keyspace.machineKeys(machine), signal),
-          kv.range(keyspace.logQuestions(machine), signal),
-          readSingleKeys(update),
-        ])
+        own = await Promise.all([kv.range(keyspace.machineKeys(machine), signal), readSingleKeys(update)])
       }
       // Only the assignment names the transfers that keep a unit stopped. Without one, any record may be such a transfer.
       const backups = assignment === undefined && names.size > 0 ? [await kv.range(keyspace.backups, signal)] : []

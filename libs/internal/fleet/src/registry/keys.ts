@@ -61,9 +61,6 @@ export const agentTtlSecondsMax = 300
 /** Longest TTL of the lock key of an `AtMostOne=true` unit. The TTL must cover the unit's stop timeout. */
 export const claimSecondsMax = 3600
 
-/** TTL of a request for log lines, and of its reply. */
-export const logTtlSeconds = 30
-
 type Put = Parameters<NonNullable<AgentStorePermission['put']>>[0]
 const always = (): boolean => true
 const expiresWithin = ({ ttlSeconds = 0 }: Put, seconds: number): boolean => ttlSeconds > 0 && ttlSeconds <= seconds
@@ -424,23 +421,6 @@ export const registryKeys = {
   },
   /** A password hash. It is outside the registry's prefix, because agents can read everything below that. */
   password: { path: '-passwords/{id}', codec: plainText, writers: ['api'] },
-  /** A request for log lines from this machine: see `remote-logs.ts`. */
-  logQuestion: { path: '/log/{machine}/{id}', codec: plainText, writers: ['api'], wakes: ['assignments'] },
-  /** The reply to a request for log lines. It is outside the registry's prefix, so no machine's watch receives it. */
-  logAnswer: {
-    path: '-answers/{id}',
-    codec: plainText,
-    writers: ['agent'],
-    agentMay: {
-      put: (put, facts, id) =>
-        expiresWithin(put, logTtlSeconds) &&
-        !put.isConditional &&
-        put.replaces === undefined &&
-        storedValue(facts, 'logQuestion', facts.machine, id) !== undefined,
-      only: `once when it was asked for a log, with a TTL of at most ${logTtlSeconds} s`,
-      valueBytesMax: agentValueLimits.logAnswerBytesMax,
-    },
-  },
   /** The units that a machine with `agent_view = slice` must read. The leader compares the encoded text. */
   assignment: { path: '-slices/{machine}/notice', codec: plainText, writers: ['engine'] },
 } as const satisfies Readonly<Record<string, KeyDeclaration>>
@@ -463,7 +443,6 @@ export const registryDirectories = {
   claims: { path: '/claims/{unit}' },
   /** A machine's object, its record and its dynamic metadata. */
   machineKeys: { path: '/machines/{machine}' },
-  logQuestions: { path: '/log/{machine}' },
   passwords: { path: '-passwords' },
   applications: { path: '/apps' },
   /** The keys that are too large, or change too often, for every machine to watch them. */
@@ -520,7 +499,7 @@ function decodeEngineVersion(text: string): Result<number, DecodeError> {
 
 function storedValue(
   { fleet, valueAt }: AgentAuthContext,
-  name: 'jobObject' | 'target' | 'cameFrom' | 'logQuestion' | 'backup',
+  name: 'jobObject' | 'target' | 'cameFrom' | 'backup',
   ...args: readonly string[]
 ): string | undefined {
   return valueAt(compileKeyTemplate(fleet, registryKeys[name].path)(...args))

@@ -16,8 +16,6 @@ const recordsOf = (id: string): Record<string, string> => ({
   [`/f/job/${id}.service/ended`]: encodeCompletionRecord({ machine: id, bootId: 'b', hash, order: '9999999999999' }),
   [`/f/cordon/${id}`]: '{}',
   [`/f/reboot/wanted/${id}`]: '{}',
-  [`/f/log/${id}/q${id}`]: '{}',
-  [`/f-answers/q${id}`]: '{}',
   [`/f-slices/${id}/notice`]: '{}',
   [`/f-trust/machines/${id}`]: 'pem',
 })

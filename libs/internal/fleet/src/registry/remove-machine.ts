@@ -78,19 +78,8 @@ export async function removeMachineRecords(
   })
   await remove((await list(keyspace.legacyUnitStates)).filter((entry) => isReportOf(machine, keyspace, entry)))
 
-  // A reply whose request has expired cannot be attributed to a machine. It expires within seconds, too.
-  const questions = keyspace.logQuestions(machine)
-  await forEachLimited(await list(questions), writesAtOnce, async ({ key }) => {
-    await kv.delete(keyspace.logAnswer(key.slice(questions.length + 1)), { signal })
-  })
   const report = trustStoreKeyPaths(keyspace.trust).report(machine)
-  for (const key of [
-    questions,
-    keyspace.slice(machine),
-    keyspace.cordon(machine),
-    keyspace.rebootRequest(machine),
-    report,
-  ]) {
+  for (const key of [keyspace.slice(machine), keyspace.cordon(machine), keyspace.rebootRequest(machine), report]) {
     await kv.deletePrefix(key, signal)
   }
   // Without secrets, the store's user needs no right to `PREFIX-data`.

@@ -26,7 +26,6 @@ export const agentValueLimits = {
   recordBytesMax: 16 * 1024,
   /** About 500 volumes and directories. */
   inventoryBytesMax: 64 * 1024,
-  logAnswerBytesMax: 200 * 1024,
 } as const
 
 /** The length of a text in UTF-8. */

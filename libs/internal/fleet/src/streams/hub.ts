@@ -3,6 +3,7 @@ import { createMessageSocketPair, type Handler, type MessageSocket, textResponse
 import type { Clock } from '@cluster/prelude'
 import { allowManyListeners } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
+import { needsMembers } from '../needs-members.ts'
 import { withTimeLimit } from '../time-limit.ts'
 import { linkPath, type StreamRequest } from './protocol.ts'
 
@@ -13,6 +14,8 @@ type StreamHubOptions = {
   readonly machine: string
   /** Serves a stream to this machine itself, which needs no link. Absent if it serves none. */
   readonly serveHere: ((socket: MessageSocket) => void) | undefined
+  /** False in a classic cluster, whose machines have no links. */
+  readonly hasMembers: boolean
   readonly clock: Clock
 }
 
@@ -21,7 +24,7 @@ const readersPerUserMax = 12
 /** How long a machine has to open a stream. */
 const openTimeoutMs = 8000
 
-export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOptions) {
+export function createStreamHub({ machine: self, serveHere, hasMembers, clock }: StreamHubOptions) {
   const links = new Map<string, MessageSocket>()
   /** The links that were opened with the certificate of a member. */
   const memberLinks = new WeakSet<MessageSocket>()
@@ -53,6 +56,11 @@ export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOp
     if (!awaited.has(key)) return textResponse(404, 'this machine has not been asked for such a stream')
     return { status: 101, onWebSocket: (socket) => (awaited.get(key) ?? socket.close)(socket) }
   }
+
+  const reaches = (machine: string): boolean => (machine === self ? serveHere !== undefined : links.has(machine))
+  const whyUnreached = hasMembers
+    ? 'it has no stream connection to this fleetd: it is down, or cannot reach port 2381'
+    : `${needsMembers.text}; ${needsMembers.hint}`
 
   async function connect(machine: string): Promise<MessageSocket | undefined> {
     if (machine === self && serveHere !== undefined) {
@@ -87,6 +95,7 @@ export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOp
    */
   async function open(machine: string, request: StreamRequest, signal: AbortSignal): Promise<MessageSocket> {
     signal.throwIfAborted()
+    if (!reaches(machine)) throw new FleetError('fleet/stream', whyUnreached)
     const socket = await connect(machine)
     if (socket === undefined) throw new FleetError('fleet/stream', 'its fleetd does not answer')
     if (signal.aborted) socket.close()
@@ -124,8 +133,11 @@ export function createStreamHub({ machine: self, serveHere, clock }: StreamHubOp
       const link = links.get(machine)
       return machine === self || (link !== undefined && memberLinks.has(link))
     },
-    /** Whether `open` can try this machine. One without a certificate has no link. */
-    reaches: (machine: string): boolean => (machine === self ? serveHere !== undefined : links.has(machine)),
+    hasMembers,
+    /** Whether `open` can try this machine. */
+    reaches,
+    /** What `open` says of a machine that it cannot try. */
+    whyUnreached,
     open,
     /** Counts a request of the user, which uses this `open`, until `release`; `undefined` if the user has too many. */
     admitReader,

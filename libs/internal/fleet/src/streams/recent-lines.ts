@@ -1,25 +1,38 @@
 /** Reads a bounded number of lines of one unit on one machine, for a reply that is not a stream. */
 import type { FleetLogLine } from '@cluster/fleet-api'
 import { FleetError } from '../errors.ts'
-import { followWaitMs, type LogQuery, messageLengthMax } from '../remote-logs.ts'
 import { epsilonMs, followLines, type LogReader, readPastLines } from './machine-log.ts'
 
+type LogQuery = {
+  readonly unit: string
+  /** Return only the lines of this run. */
+  readonly invocation?: string | undefined
+  /** Number of most recent lines, at most `logLinesMax`. */
+  readonly lines: number
+  /** Return only lines newer than this time, in milliseconds since the Unix epoch. */
+  readonly afterMs?: number | undefined
+  readonly follow: boolean
+}
+
+export const logLinesMax = 1000
+/** Longer messages are truncated. */
+const messageLengthMax = 4096
+/** Shorter than the timeout of API clients. */
+const followWaitMs = 20_000
 const admitRetryMs = 100
 
 /**
  * Reads the last lines. With `follow`, it waits up to 20 s for one if there is none.
  *
- * @throws FleetError `fleet/stream`, `fleet/no-log`
+ * @throws FleetError `fleet/stream`
  */
 export async function readRecentLines(
   given: LogReader,
   machine: string,
-  { unit, invocation, lines, afterMs, follow }: LogQuery & { readonly follow: boolean },
+  { unit, invocation, lines, afterMs, follow }: LogQuery,
   signal: AbortSignal,
 ): Promise<readonly FleetLogLine[]> {
-  const { logs, streams, user, clock } = given
-  if (!streams.reaches(machine))
-    return await (follow ? logs.follow : logs.read)(machine, { unit, invocation, lines, afterMs }, user, signal)
+  const { streams, user, clock } = given
   const ended = new AbortController()
   for (const cause of [signal, streams.closed])
     cause.addEventListener('abort', () => ended.abort(), { signal: ended.signal })

@@ -3,12 +3,14 @@ import type { MessageSocket } from '@cluster/http'
 import type { Clock } from '@cluster/prelude'
 import type { JournalEntry, JournalScan } from '@cluster/unit-manager'
 import { maskLogLine } from '@cluster/unit-manager'
-import { withheldText } from '../remote-logs.ts'
 import { batchLimits, compileLogFilter, type LogReply, type UnitLine } from './log-lines.ts'
 import type { RequestOf } from './protocol.ts'
 
 /** Reads this machine's journal in batches. It stops when the signal fires. */
 export type ScanLog = (scan: JournalScan, signal: AbortSignal) => AsyncIterable<readonly JournalEntry[]>
+
+/** What stands in the place of a line that may have a secret which the machine no longer knows. */
+const withheldText = '[withheld: it may show a secret that can no longer be masked]'
 
 export type Masking = {
   /** Resolves to the function that masks the secrets in a unit's output. */

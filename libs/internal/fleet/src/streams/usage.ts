@@ -36,7 +36,7 @@ const timeoutMs = 3000
 const maxAgeMs = 500
 const machinesAtOnceMax = 32
 
-export function createUsageReader(streams: Pick<StreamHub, 'reaches' | 'open'>, clock: Clock): ReadMachineUsage {
+export function createUsageReader(streams: Pick<StreamHub, 'open'>, clock: Clock): ReadMachineUsage {
   const readings = new Map<string, Promise<Reading>>()
   const permits = createSemaphore(machinesAtOnceMax)
   const ask = (machine: string, signal: AbortSignal) =>
@@ -44,7 +44,6 @@ export function createUsageReader(streams: Pick<StreamHub, 'reaches' | 'open'>, 
       receiveReply(await streams.open(machine, { kind: 'usage' }, signal), usageSchema),
     )
   async function read(machine: string): Promise<Reading> {
-    if (!streams.reaches(machine)) return err('it has no stream connection to this fleetd')
     const attempt = (signal: AbortSignal) =>
       ask(machine, signal).then(ok, (error: unknown) => err(describeError(error).join(': ')))
     return (await withTimeLimit<Reading>(clock, timeoutMs, attempt)) ?? err('its fleetd has not answered in time')

@@ -133,7 +133,7 @@ async function checkTrustFiles(probe: HostProbe): Promise<readonly HostCheckResu
   const directory = setting('trust_dir')
   if (!directory || !probe.isRoot) return []
   const files = resultsAbout('certificates')
-  const problems = await probe.checkTrustFiles(directory, Boolean(setting('store_dir')))
+  const problems = await probe.checkTrustFiles(directory, Boolean(setting('store_dir') || setting('peers')))
   if (problems.length === 0) return [files.good(`the key and the certificates in ${directory} can be used`)]
   return problems.map(({ message, hint }) => files.error('trust-file', message, hint))
 }

@@ -1,6 +1,7 @@
 /** The host checks that depend on fleet.conf: port conflicts, connections to the store's members, and clock skew. */
 import { defaultConfigFile, defaultStoreEndpoint } from '@cluster/fleet-api'
 import { isClusterError } from '@cluster/prelude'
+import { etcdFileIn } from '@cluster/trust'
 import { trustFiles } from '../layout.ts'
 import { checkAddress } from './check-address.ts'
 import { type HostCheckResult, type HostProbe, type ProbeTlsOptions, resultsAbout } from './host-probe.ts'
@@ -57,6 +58,16 @@ async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonl
 }
 
 async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly HostCheckResult[]> {
+  if (setting('store_dir') === '' && setting('peers') !== '') {
+    const tls: ProbeTlsOptions = {}
+    for (const name of ['ca', 'cert', 'key'] as const) {
+      const text = await probe.read(etcdFileIn(setting('trust_dir'), name))
+      if (text !== undefined) tls[name] = text
+    }
+    return (
+      await Promise.all(endpointsIn(setting('etcd_servers')).map((url) => dial(probe, url, '/health', tls)))
+    ).flat()
+  }
   if (setting('store_dir') === '') {
     const local = setting('etcd_servers') === '' ? await probe.askLocalStore() : undefined
     if (local !== undefined) return [checkLocalStore(local.endpoint, local.answer)]

@@ -1,6 +1,6 @@
 /** What `join`, `rejoin` and `readdress` share: a certificate from a member, a place in the store, and fleet.conf. */
 import { err, ok, type Result } from '@cluster/prelude'
-import type { JoinPreview } from '@cluster/trust'
+import { etcdDirectoryIn, type JoinPreview } from '@cluster/trust'
 import type { Admission, Application, Facts, Machine } from '../facts.ts'
 import type { Settings } from '../fleet-conf.ts'
 import { filesBesideStore, memberUrls, trustFiles } from '../layout.ts'
@@ -10,10 +10,12 @@ import { ask, type Plan, refuse } from './plan.ts'
 import {
   agentSettings,
   baseSettings,
+  etcdServersOf,
   formerAddresses,
   hasJoined,
   holdsOwnCertificate,
   memberSettings,
+  withoutClassicStore,
 } from './settings.ts'
 
 /** `new-member` gives up the machine's copy of the store, even if that could go on. */
@@ -46,7 +48,12 @@ export function planAdmission(
     return refuse(isUnready ? { kind: 'members-not-ready', failures, isMember } : { kind: 'not-admitted', failures })
   }
   const obtain: readonly Step[] = admission.kind === 'granted' ? [] : [{ kind: 'obtain-certificate', application }]
-  const entering = role === 'agent' ? ok([]) : enterStore(machine, admission, role === 'new-member')
+  const entering =
+    role === 'agent'
+      ? ok([])
+      : admission.etcdServers === undefined
+        ? enterStore(machine, admission, role === 'new-member')
+        : ok(enterEtcd(machine, admission.etcdServers))
   if (!entering.ok) return refuse(entering.error)
   const changes = [...entering.value, ...configure(machine, admission, role, settings)]
   // An agent's address is in no setting, but fleetd reads it only at its start.
@@ -57,6 +64,13 @@ export function planAdmission(
   const isConfirmed = [admission.address, ...formerAddresses(machine)].includes(machine.settings['public_ip'] ?? '')
   const notice = { kind: 'behind-nat', outer: admission.address } as const
   return isConfirmed ? plan : { ...plan, notices: [...(plan.notices ?? []), notice] }
+}
+
+/** A token also brings the present credentials to a machine that is a member already. */
+function enterEtcd(machine: Machine, etcdServers: readonly string[]): readonly Step[] {
+  const isSame = isSameList(etcdServersOf(machine).join(), etcdServers.join())
+  const forget: Step = { kind: 'remove', paths: [etcdDirectoryIn(machine.paths.trust)] }
+  return [...(isSame ? [] : [forget]), { kind: 'write-etcd-credentials' }]
 }
 
 /** Adds this machine to the store's members, unless it is one and has its data. */
@@ -90,21 +104,30 @@ function hasOtherHistory({ fence, storeMemberIds }: Machine, { machine, members 
 }
 
 function configure(machine: Machine, joined: JoinPreview, role: Role, more: Settings): readonly Step[] {
-  const { address, members } = joined
+  const { address, members, etcdServers } = joined
   const { trust, store } = machine.paths
   const otherPeers = members.flatMap(({ name, peerUrl }) => (name === joined.machine ? [] : peerUrl))
   const settings = {
+    ...(!hasJoined(machine) && machine.settings['etcd_servers'] !== undefined && withoutClassicStore),
     ...baseSettings(machine, joined.machine, address),
     ...(role === 'agent'
       ? agentSettings(members.flatMap(({ clientUrl }) => clientUrl ?? []))
-      : memberSettings(machine, address, otherPeers)),
+      : memberSettings(machine, address, otherPeers, etcdServers)),
     ...more,
   }
+  const leavesEtcd = etcdServersOf(machine).length > 0 && etcdServers === undefined
   if (Object.entries(settings).every(([key, value]) => isSameList(machine.settings[key], value))) return []
   return [
     { kind: 'write-settings', settings },
     // The saved lists would take precedence, and may name only members that are gone.
-    { kind: 'remove', paths: [trustFiles(trust).storeMembers, filesBesideStore(store, trust).peers] },
+    {
+      kind: 'remove',
+      paths: [
+        trustFiles(trust).storeMembers,
+        filesBesideStore(store, trust).peers,
+        ...(leavesEtcd ? [etcdDirectoryIn(trust)] : []),
+      ],
+    },
   ]
 }
 

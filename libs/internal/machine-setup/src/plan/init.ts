@@ -1,12 +1,13 @@
 /** `init`: this machine becomes the first member of a new cluster. One that has run alone on kvd keeps its units and keys. */
 import { dirname } from 'node:path'
-import type { Facts, RequestOf } from '../facts.ts'
+import type { EtcdRequest, Facts, RequestOf } from '../facts.ts'
+import { portsFrom } from '../layout.ts'
 import type { Step } from '../step.ts'
 import { ask, type Plan, refuse, stopFleetd, systemctl, trySystemctl } from './plan.ts'
 import { baseSettings, hasJoined, memberSettings, refuseConfiguredStore } from './settings.ts'
 
 export function planInit(request: RequestOf<'init'>, facts: Facts): Plan {
-  const { machine } = facts
+  const [{ machine }, { etcd }] = [facts, request]
   const { id, configFile, paths, kvd } = machine
   if (hasJoined(machine)) return refuse({ kind: 'already-joined', configFile })
   const isInUse = machine.isFleetdActive || kvd.isActive || (kvd.hasData && kvd.isEnabled)
@@ -18,6 +19,10 @@ export function planInit(request: RequestOf<'init'>, facts: Facts): Plan {
   if (machine.hasStoreData || machine.saved.peers !== undefined)
     return refuse({ kind: 'former-member', directory: dirname(paths.store) })
   if (isOnUnknownStore) return refuse({ kind: 'unknown-store' })
+  if (etcd !== undefined && isInUse) return refuse({ kind: 'has-units' })
+  const unfit = etcd && checkEtcd(etcd, facts)
+  if (unfit !== undefined) return unfit
+  if (facts.etcd?.ok && facts.etcd.value.content !== 'none') return refuse({ kind: 'etcd-in-use' })
   if (facts.address === undefined)
     return ask({ kind: 'address', given: request.address ?? machine.settings['public_ip'] })
   if (!facts.address.ok) return refuse(facts.address.error)
@@ -26,11 +31,26 @@ export function planInit(request: RequestOf<'init'>, facts: Facts): Plan {
   const found: Step = { kind: 'found-cluster', machine: id, address, ca: 'new' }
   const configure: Step = {
     kind: 'write-settings',
-    settings: { ...baseSettings(machine, id, address), ...memberSettings(machine, address) },
+    settings: { ...baseSettings(machine, id, address), ...memberSettings(machine, address, [], etcd?.servers) },
   }
   if (isInUse) return planGrowth(facts, found, configure)
-  const steps: readonly Step[] = [found, { kind: 'request-store', request: 'bootstrap' }, configure]
-  return { kind: 'steps', steps, outcome: { kind: 'founded', address } }
+  const prepare: Step = etcd ? { kind: 'write-etcd-credentials' } : { kind: 'request-store', request: 'bootstrap' }
+  const taken = etcd && checkPorts(address, facts)
+  return taken ?? { kind: 'steps', steps: [found, prepare, configure], outcome: { kind: 'founded', address } }
+}
+
+/** Refuses an etcd that cannot be used, or that has a cluster at work. Undefined means: go on. */
+export function checkEtcd(request: EtcdRequest, { etcd }: Facts): Plan | undefined {
+  if (etcd === undefined) return ask({ kind: 'etcd', request })
+  if (!etcd.ok) return refuse(etcd.error)
+  return etcd.value.content === 'cluster' ? refuse({ kind: 'etcd-in-use' }) : undefined
+}
+
+/** An etcd on this machine usually has the ports that a member takes by default. Undefined means: go on. */
+export function checkPorts(address: string, { machine, takenPorts }: Facts): Plan | undefined {
+  if (takenPorts === undefined) return ask({ kind: 'takenPorts', address, ports: portsFrom(machine.port) })
+  const [taken] = takenPorts
+  return taken && refuse({ kind: 'cannot-listen', address, ...taken })
 }
 
 /** Moves the data of this machine's kvd into fleetd. Units keep running, because stopping fleetd does not stop them. */

@@ -15,6 +15,7 @@ import {
   holdsOwnCertificate,
   isCaRetired,
   isMember,
+  keepsStore,
   refuseConfiguredStore,
 } from './settings.ts'
 
@@ -28,7 +29,10 @@ export function planJoin(request: RequestOf<'join'>, facts: Facts): Plan {
   if (given !== undefined && canonicalIpAddress(given) === undefined)
     return refuse({ kind: 'not-an-ip-address', text: given.replace(/#.*/s, '#…') })
   const unfit = hasJoined(machine) ? checkKeptOut(facts) : refuseOtherStore(machine)
-  if (unfit !== undefined) return unfit
+  // A machine of a classic cluster may follow that to its new store, which only a member can tell.
+  const mayFollow =
+    !hasJoined(machine) && !keepsStore(machine) && (machine.isFleetdActive || 'etcd_servers' in machine.settings)
+  if (unfit !== undefined && (!mayFollow || (check !== undefined && check.isMigrating !== true))) return unfit
   if (token === undefined) return ask({ kind: 'token' })
   if (token.role !== 'member' && (request.needsStore || (isMember(machine) && holdsOwnCertificate(machine))))
     return refuse({ kind: 'agent-token' })
@@ -84,7 +88,9 @@ function planEntry(
     : []
   return planAdmission({ machine, admission }, wanted, (entry) => {
     // A fleetd that has failed to start stays for seconds to tell why. A later "systemctl start" would share that failure.
-    const restarts = hasJoined(machine) && (entry.isChanged || (machine.isManaged && !machine.isFleetdActive))
+    const restarts =
+      (hasJoined(machine) || check.isMigrating === true) &&
+      (entry.isChanged || (machine.isManaged && !machine.isFleetdActive))
     return {
       kind: 'steps',
       notices,

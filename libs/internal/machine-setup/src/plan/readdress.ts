@@ -8,7 +8,16 @@ import type { Step } from '../step.ts'
 import { planAdmission } from './admission.ts'
 import { checkKeptOut, checkOldAddress } from './clones.ts'
 import { ask, type Plan, refuse, thenRestart } from './plan.ts'
-import { hasJoined, isMember, knownPeers, memberSettings, movedSettings, peerHost } from './settings.ts'
+import {
+  etcdServersOf,
+  hasJoined,
+  isMember,
+  keepsStore,
+  knownPeers,
+  memberSettings,
+  movedSettings,
+  peerHost,
+} from './settings.ts'
 
 type Move = { readonly given: string | undefined; readonly named: readonly string[]; readonly peers: readonly string[] }
 
@@ -53,7 +62,10 @@ function planMemberMove({ given, named, peers }: Move, facts: Facts): Plan {
     { kind: 'readdress-certificate', address },
     {
       kind: 'write-settings',
-      settings: { ...movedSettings(machine, address), ...memberSettings(machine, address, peers) },
+      settings: {
+        ...movedSettings(machine, address),
+        ...memberSettings(machine, address, peers, etcdServersOf(machine)),
+      },
     },
     { kind: 'remove', paths: [filesBesideStore(machine.paths.store, machine.paths.trust).peers] },
   ]
@@ -67,7 +79,7 @@ function planMemberMove({ given, named, peers }: Move, facts: Facts): Plan {
   return thenRestart(
     machine,
     steps,
-    { kind: 'voting', peerUrl: memberUrls(address, machine.port).peer },
+    keepsStore(machine) ? { kind: 'voting', peerUrl: memberUrls(address, machine.port).peer } : { kind: 'healthy' },
     { kind: 'readdressed', address },
   )
 }

@@ -3,11 +3,11 @@ import type { Facts } from '../facts.ts'
 import { filesBesideStore } from '../layout.ts'
 import type { Step } from '../step.ts'
 import { ask, type Plan, refuse, thenRestart } from './plan.ts'
-import { keepsStore, knownPeers } from './settings.ts'
+import { isMember, keepsStore, knownPeers } from './settings.ts'
 
 export function planRecover({ machine, quorum }: Facts): Plan {
   const { store } = machine.paths
-  if (!keepsStore(machine)) return refuse({ kind: 'not-a-member' })
+  if (!keepsStore(machine)) return refuse({ kind: isMember(machine) ? 'store-in-etcd' : 'not-a-member' })
   if (!machine.hasStoreData) return refuse({ kind: 'store-empty', directory: store })
   // fleetd checks again when it starts, but only at the peer ports, which this machine may be unable to reach.
   if (quorum === undefined) return ask({ kind: 'quorum', peers: knownPeers(machine) })

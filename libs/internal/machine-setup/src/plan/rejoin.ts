@@ -6,12 +6,12 @@ import { memberUrls } from '../layout.ts'
 import { planAdmission } from './admission.ts'
 import { checkOldAddress } from './clones.ts'
 import { ask, type Plan, refuse, thenRestart } from './plan.ts'
-import { hasJoined, keepsStore, knownPeers } from './settings.ts'
+import { hasJoined, isMember, keepsStore, knownPeers } from './settings.ts'
 
 export function planRejoin(facts: Facts): Plan {
   const { machine } = facts
   const { store } = machine.paths
-  if (!keepsStore(machine)) return refuse({ kind: 'not-a-member' })
+  if (!keepsStore(machine)) return refuse({ kind: isMember(machine) ? 'store-in-etcd' : 'not-a-member' })
   if (!hasJoined(machine)) return refuse({ kind: 'not-made-by-init' })
   const unfit = checkOldAddress(facts)
   if (unfit !== undefined) return unfit

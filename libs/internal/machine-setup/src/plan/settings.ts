@@ -1,8 +1,10 @@
 /** What fleet.conf says about a machine, and what the procedures write into it. */
+
 import { urlHostname } from '@cluster/http'
 import { siblingUrl } from '@cluster/trust'
 import type { Machine } from '../facts.ts'
 import type { Settings } from '../fleet-conf.ts'
+import { listIn } from '../fleet-conf.ts'
 import { memberUrls, urlPrefixAt, urlsIn } from '../layout.ts'
 import { type Refused, refuse } from './plan.ts'
 
@@ -10,7 +12,12 @@ export const hasJoined = ({ settings }: Machine): boolean => settings['trust_dir
 
 export const keepsStore = ({ settings }: Machine): boolean => settings['store_dir'] !== undefined
 
-export const isMember = (machine: Machine): boolean => hasJoined(machine) && keepsStore(machine)
+export const isMember = (machine: Machine): boolean =>
+  hasJoined(machine) && (keepsStore(machine) || machine.settings['peers'] !== undefined)
+
+/** The etcd in which a member has the store. Empty for any other machine. */
+export const etcdServersOf = (machine: Machine): readonly string[] =>
+  isMember(machine) && !keepsStore(machine) ? listIn(machine.settings, 'etcd_servers') : []
 
 /** False on a new machine, and on a clone that has been given an ID of its own. */
 export const holdsOwnCertificate = ({ certificate, id }: Machine): boolean =>
@@ -33,8 +40,9 @@ export const formerAddresses = (machine: Machine): readonly string[] =>
   hasJoined(machine) ? [...new Set([peerHost(machine) ?? [], machine.certificate?.address ?? []].flat())] : []
 
 /** The peer URLs of the other members, as far as this machine knows them. */
-export function knownPeers({ settings, saved, fence }: Machine): readonly string[] {
-  const clients = [...saved.clients, ...urlsIn(settings['etcd_servers'])]
+export function knownPeers(machine: Machine): readonly string[] {
+  const { settings, saved, fence } = machine
+  const clients = [...saved.clients, ...(isMember(machine) ? [] : urlsIn(settings['etcd_servers']))]
   const peers = [
     ...(fence?.peers ?? []),
     ...(saved.peers ?? []),
@@ -60,16 +68,26 @@ export const baseSettings = (machine: Machine, id: string, address: string): Set
   ...movedSettings(machine, address),
 })
 
-/** The settings of a member at `address`, which knows the members with these peer URLs. */
-export function memberSettings({ paths, port }: Machine, address: string, peerUrls: readonly string[] = []): Settings {
+/** Removes the access to the store of a classic cluster, which would take precedence over the machine's certificate. */
+export const withoutClassicStore: Settings = Object.fromEntries(
+  ['cafile', 'certfile', 'keyfile', 'crlfile', 'username', 'password'].map((name) => [`etcd_${name}`, undefined]),
+)
+
+/** The settings of a member at `address`, which knows the members with these peer URLs. Without `etcdServers`, it keeps a copy of the store. */
+export function memberSettings(
+  { paths, port }: Machine,
+  address: string,
+  peerUrls: readonly string[] = [],
+  etcdServers: readonly string[] = [],
+): Settings {
   const { client, peer, join } = memberUrls(address, port)
   return {
-    store_dir: paths.store,
+    store_dir: etcdServers.length === 0 ? paths.store : undefined,
     store_listen: client,
     peers: [...new Set([...peerUrls, peer])].join(),
     peer_address: peer,
     join_listen: join,
-    etcd_servers: undefined,
+    etcd_servers: etcdServers.join() || undefined,
   }
 }
 

@@ -80,12 +80,23 @@ function backupOf(changes: Partial<ClusterBackup> = {}, fingerprints = ['ca']): 
   return { backup: ok({ ...backup, caAgeMs: 400 * 86_400_000 }) }
 }
 
+const etcd = { servers: [at(9, 2379)] }
+const etcdWith = (content: 'none' | 'cluster' | 'paused-cluster', isOpen = false): Pick<Answers, 'etcd'> => ({
+  etcd: ok({ ...etcd, credentials: { key: 'secret' }, content, isOpen }),
+})
+const onEtcd = withSettings({ ...member, hasStoreData: false }, { store_dir: undefined, etcd_servers: at(9, 2379) })
+const classic = withSettings({ ...fresh, isFleetdActive: true }, { etcd_servers: 'http://10.0.0.9:2379' })
+const joinsEtcd = { admission: { ...cluster([listed(second, 2)]).admission, etcdServers: etcd.servers } }
+const migrating = { check: { ...cluster([listed(second, 2)]).check, isMigrating: true } }
+
 /** With these answers, every procedure goes ahead. */
 const usual: Answers = {
   ...cluster([listed(second, 2)]),
   ...backupOf(),
   address: ok('10.0.0.1'),
   keptAddress: '10.0.0.1',
+  ...etcdWith('none'),
+  takenPorts: [],
   kvdMembers: 1,
   keptOut: null,
   token,
@@ -119,6 +130,8 @@ function procedure(...given: Case) {
 }
 
 const init = { kind: 'init' } as const
+const initOnEtcd = { ...init, etcd }
+const migrate = { kind: 'migrate' } as const
 const join = { kind: 'join' } as const
 const restore = { kind: 'restore', backupFile: 'file' } as const
 const forcedRestore = { ...restore, isForced: true }
@@ -133,8 +146,8 @@ const keptOut = { keptOut: { message: 'in use', remedy: 'change it' } }
 const cloned = { keptAddress: null, holderAtOldAddress: own }
 const failed = (isUnready: boolean) => ({ admission: { kind: 'failed', failures: ['no'], isUnready } as const })
 
-/** Every way to each refusal. `copy-failed` is known only when its step runs. */
-const refusals: Record<Exclude<Refusal['kind'], 'copy-failed'>, readonly Case[]> = {
+/** Every way to each refusal. Two are known only when their steps run. */
+const refusals: Record<Exclude<Refusal['kind'], 'copy-failed' | 'machines-missing'>, readonly Case[]> = {
   'bad-machine-id': [init, join, restore, rejoin, recover, readdress].map((request) => [
     request,
     { ...member, id: 'm1' },
@@ -170,6 +183,22 @@ const refusals: Record<Exclude<Refusal['kind'], 'copy-failed'>, readonly Case[]>
     [join, { ...fresh, kvd: { ...fresh.kvd, isEnabled: true } }],
     [join, { ...fresh, kvd: { ...fresh.kvd, isActive: true } }],
   ],
+  'etcd-unusable': [initOnEtcd, { ...migrate, etcd }].map((request) => [
+    request,
+    fresh,
+    { etcd: err({ kind: 'etcd-unusable', reasons: ['no'] }) },
+  ]),
+  'etcd-in-use': [
+    [initOnEtcd, fresh, etcdWith('cluster')],
+    [initOnEtcd, fresh, etcdWith('paused-cluster')],
+    [{ ...migrate, etcd }, member, etcdWith('cluster')],
+  ],
+  'has-units': [[initOnEtcd, onKvd]],
+  'store-in-etcd': [
+    [rejoin, onEtcd],
+    [recover, onEtcd],
+  ],
+  'already-embedded': [[migrate, member]],
   'agent-token': [
     [{ ...join, needsStore: true }, fresh, agentToken],
     [join, member, agentToken],
@@ -187,7 +216,11 @@ const refusals: Record<Exclude<Refusal['kind'], 'copy-failed'>, readonly Case[]>
     [readdress, agent, keptOut],
   ],
   'address-of-member': [[join, fresh, cluster([listed(third, 1, false), listed(second, 2)])]],
-  'cannot-listen': [[join, fresh, { unusablePorts: [{ port: 2379, code: 'EADDRNOTAVAIL' }] }]],
+  'cannot-listen': [
+    [initOnEtcd, fresh, { takenPorts: [{ port: 2379, code: 'EADDRINUSE' }] }],
+    [migrate, classic, { takenPorts: [{ port: 2379, code: 'EADDRINUSE' }] }],
+    [join, fresh, { unusablePorts: [{ port: 2379, code: 'EADDRNOTAVAIL' }] }],
+  ],
   'member-behind-nat': [[join, fresh, cluster([listed(second, 2)], '203.0.113.1')]],
   'no-member-up': [
     [join, fresh, cluster([listed(second, 2, false)])],
@@ -211,6 +244,8 @@ const refusals: Record<Exclude<Refusal['kind'], 'copy-failed'>, readonly Case[]>
   ],
   'not-a-member': [
     [rejoin, agent],
+    [migrate, agent],
+    [{ kind: 'finish-migration' }, classic],
     [recover, agent],
   ],
   'not-made-by-init': [[rejoin, withSettings(fresh, { store_dir: '/s/store' })]],
@@ -245,6 +280,37 @@ const unmanaged = (machine: Machine): Machine => ({ ...machine, isManaged: false
 
 it.each<readonly [string, Case, string]>([
   ['init', [init, fresh], 'found-cluster, request bootstrap, write-settings'],
+  ['init on etcd', [initOnEtcd, fresh], 'found-cluster, write-etcd-credentials, write-settings'],
+  [
+    'join of a member on etcd',
+    [join, fresh, joinsEtcd],
+    'obtain-certificate, remove, write-etcd-credentials, write-settings, remove',
+  ],
+  [
+    'join of an agent on etcd',
+    [join, fresh, { ...joinsEtcd, ...agentToken }],
+    'obtain-certificate, write-settings, remove',
+  ],
+  [
+    'join of a classic machine to its new store',
+    [join, classic, { ...migrating, ...agentToken }],
+    'obtain-certificate, write-settings, remove, restart-fleetd',
+  ],
+  [
+    'migrate back to an etcd',
+    [{ ...migrate, etcd }, member, etcdWith('paused-cluster')],
+    'copy-store, stop fleetd.socket fleetd, remove, write-etcd-credentials, write-settings, remove, restart-fleetd, wait healthy',
+  ],
+  [
+    'migrate of a classic cluster',
+    [migrate, classic],
+    'found-cluster, remove, copy-store, stop fleetd.socket fleetd, move-aside, rename, write-settings, remove, remove, restart-fleetd, wait healthy',
+  ],
+  [
+    'readdress of a member on etcd',
+    [readdress, onEtcd],
+    'readdress-certificate, write-settings, remove, restart-fleetd, wait healthy',
+  ],
   ['init on kvd', [init, onKvd], growth],
   [
     'init on a kvd that is stopped',
@@ -400,7 +466,6 @@ describe('the operator is told', () => {
 
 describe('a plan', () => {
   it('asks for no secret if the machine alone is a reason to refuse', () => {
-    expect(plan(join, onKvd).questions).toEqual([])
     expect(plan(restore, member).questions).toEqual([])
   })
 

@@ -4,6 +4,7 @@ import type { Facts, SetupRequest } from '../facts.ts'
 import type { Notice } from '../outcome.ts'
 import { planInit } from './init.ts'
 import { planJoin } from './join.ts'
+import { planMigrate, planMigrationEnd } from './migrate.ts'
 import { type Plan, refuse } from './plan.ts'
 import { planReaddress } from './readdress.ts'
 import { planRecover } from './recover.ts'
@@ -16,13 +17,17 @@ export function planSetup(request: SetupRequest, facts: Facts): Plan {
   if (!/^[0-9a-f]{32}$/.test(id)) return refuse({ kind: 'bad-machine-id', id })
   const plan = match(request)
     .with({ kind: 'init' }, (init) => planInit(init, facts))
+    .with({ kind: 'migrate' }, (migrate) => planMigrate(migrate, facts))
+    .with({ kind: 'finish-migration' }, (finish) => planMigrationEnd(finish, facts))
     .with({ kind: 'join' }, (join) => planJoin(join, facts))
     .with({ kind: 'restore' }, (restore) => planRestore(restore, facts))
     .with({ kind: 'rejoin' }, () => planRejoin(facts))
     .with({ kind: 'recover' }, () => planRecover(facts))
     .with({ kind: 'readdress' }, (readdress) => planReaddress(readdress, facts))
     .exhaustive()
-  return plan.kind === 'steps' ? { ...plan, notices: [...(plan.notices ?? []), ...addressNotices(facts)] } : plan
+  if (plan.kind !== 'steps') return plan
+  const ofEtcd: readonly Notice[] = facts.etcd?.ok && facts.etcd.value.isOpen ? [{ kind: 'etcd-open' }] : []
+  return { ...plan, notices: [...(plan.notices ?? []), ...addressNotices(facts), ...ofEtcd] }
 }
 
 /** What the operator must know about the address that a procedure has chosen. */

@@ -39,7 +39,8 @@ export function obtainCertificate(host: SetupHost, facts: Facts, application: Ap
     // fleetd then waits for this address, even at its first start. Behind NAT it must not.
     if (joined.address === target.localAddress)
       await writeFileAtomic(files.seenAddressFile, joined.address, { mode: 0o644 })
-    return { kind: 'granted', machine: joined.machine, address: joined.address, members: joined.members }
+    const { machine, address, members, etcdServers, etcdCredentials } = joined
+    return { kind: 'granted', machine, address, members, etcdServers, etcdCredentials }
   })
 }
 

@@ -8,7 +8,7 @@ import { readTlsFiles } from '@cluster/http'
 import { createV2Api, type V2Members } from '@cluster/kv-client/internal'
 import { restoreStoreDirectory } from '@cluster/kv-server/internal'
 import { assert, systemRandom } from '@cluster/prelude'
-import { foundCluster, readdressMember, resolveTrustDirectoryPaths } from '@cluster/trust'
+import { foundCluster, readdressMember, resolveTrustDirectoryPaths, writeEtcdCredentials } from '@cluster/trust'
 import type { Facts } from '../facts.ts'
 import { type Settings, withSettings } from '../fleet-conf.ts'
 import type { SetupHost } from '../host.ts'
@@ -77,6 +77,19 @@ async function perform(host: SetupHost, facts: Facts, step: Step): Promise<Learn
       return
     case 'write-settings':
       await writeSettings(host.configFile, step.settings)
+      return
+    case 'write-etcd-credentials': {
+      const { etcd, admission } = facts
+      const credentials = etcd?.ok ? etcd.value.credentials : admission?.kind === 'granted' && admission.etcdCredentials
+      assert(typeof credentials === 'object', 'the operator or a member has given the credentials')
+      await writeEtcdCredentials(trust, credentials)
+      return
+    }
+    case 'copy-store':
+      await (await import('./stores.ts')).copyStore(host, facts, step.directory)
+      return
+    case 'resume-engines':
+      await (await import('./stores.ts')).resumeEngines(host, facts.machine, step.isForced)
       return
     case 'write-backup':
       assert(backup !== undefined, 'a restore has read its backup')

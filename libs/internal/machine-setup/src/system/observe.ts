@@ -141,6 +141,13 @@ function observe(host: SetupHost, facts: Facts, question: Question): Promise<Par
       return { keptAddress: candidates[isOwn.indexOf(true)] ?? null }
     })
     .with({ kind: 'kvdMembers' }, async () => ({ kvdMembers: await countKvdMembers() }))
+    .with({ kind: 'etcd' }, async ({ request }) => ({
+      etcd: await (await import('./stores.ts')).observeEtcd(host, machine, request),
+    }))
+    .with({ kind: 'takenPorts' }, async ({ address, ports }) => {
+      await using held = await holdTcpPorts(address, ports)
+      return { takenPorts: Array.from(held.failures, ([port, code]) => ({ port, code })) }
+    })
     .with({ kind: 'keptOut' }, async () => ({ keptOut: await readKeptOut(host) }))
     .with({ kind: 'token' }, async () => ({ token: readJoinToken(await host.askSecret('token')) }))
     .with({ kind: 'isForeignToken' }, async ({ token, localAddress }) => {

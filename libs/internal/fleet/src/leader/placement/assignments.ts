@@ -117,7 +117,6 @@ const kindsBesideUnits = new Set<ParsedKey['kind']>([
   'owner',
   'unit-data',
   'backup',
-  'log-question',
   'reboot-request',
 ])
 

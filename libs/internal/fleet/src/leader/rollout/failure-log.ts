@@ -14,7 +14,7 @@ import type { LeaderContext } from '../context.ts'
 
 const lines = 1000
 /** The rollback waits for the log, so a machine that does not answer must not take long. A busy one needs seconds. */
-const timeoutMs = { stream: 5000, store: 1500 }
+const timeoutMs = 5000
 
 /** The write with the log in its new failure. Any other write, and one whose log cannot be read, is returned as it is. */
 export async function withLogTail(context: LeaderContext, view: ClusterView, write: Write): Promise<Write> {
@@ -31,22 +31,21 @@ export async function withLogTail(context: LeaderContext, view: ClusterView, wri
 }
 
 async function complete(
-  { logs, streams, registry, observed, clock, signal }: LeaderContext,
+  { streams, observed, clock, signal }: LeaderContext,
   { states }: ClusterView,
   failure: UpdateFailure,
 ): Promise<UpdateFailure> {
   const { unit, machine } = failure
   const report = states.get(unit)?.get(machine ?? '')?.report
-  if (logs === undefined || streams === undefined || machine === undefined || failure.log !== undefined) return failure
+  if (streams === undefined || machine === undefined || failure.log !== undefined) return failure
   // Without a run, the log has only the lines of earlier texts.
   const run = failure.invocation ?? (report?.fetch ? undefined : report?.invocation)
   if (run === undefined) return failure
   const invocation = invocationPattern.test(run) ? run : undefined
-  const reader = { logs, streams, registry, clock, nowMs: clock.nowMs, user: 'the leader', nextTurn: yieldToEventLoop }
+  const reader = { streams, clock, nowMs: clock.nowMs, user: 'the leader', nextTurn: yieldToEventLoop }
   const read = (limit: AbortSignal) =>
     readRecentLines(reader, machine, { unit, invocation, lines, follow: false }, AbortSignal.any([limit, signal]))
-  const limitMs = streams.reaches(machine) ? timeoutMs.stream : timeoutMs.store
-  const found = (await withTimeLimit(clock, limitMs, read).catch(() => undefined)) ?? []
+  const found = (await withTimeLimit(clock, timeoutMs, read).catch(() => undefined)) ?? []
   // A slow journal makes the agent publish a failure before its lines. They are the better ones, because it searches more.
   const late = observed.view()?.states.get(unit)?.get(machine)?.report?.reason
   if (late?.log !== undefined && late.invocation === run) return { ...failure, log: late.log, invocation }

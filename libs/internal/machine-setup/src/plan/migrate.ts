@@ -1,0 +1,80 @@
+/**
+ * `migrate`: this machine becomes the first member of its cluster on another store. No unit is placed or moved until the
+ * other machines have followed with a token, and `finish-migration` has run.
+ */
+import { etcdDirectoryIn } from '@cluster/trust'
+import type { Facts, Machine, RequestOf } from '../facts.ts'
+import { filesBesideStore } from '../layout.ts'
+import type { Step } from '../step.ts'
+import { checkEtcd, checkPorts } from './init.ts'
+import { ask, ifManaged, type Plan, refuse, stopFleetd } from './plan.ts'
+import {
+  baseSettings,
+  hasJoined,
+  isMember,
+  keepsStore,
+  memberSettings,
+  peerHost,
+  withoutClassicStore,
+} from './settings.ts'
+
+export function planMigrate({ etcd, address: given }: RequestOf<'migrate'>, facts: Facts): Plan {
+  const { machine } = facts
+  const { id, paths } = machine
+  const isClassic = !hasJoined(machine)
+  if (!isClassic && !isMember(machine)) return refuse({ kind: 'not-a-member' })
+  if (isClassic && keepsStore(machine))
+    return refuse({ kind: 'store-configured', configFile: machine.configFile, key: 'store_dir' })
+  if (etcd === undefined && keepsStore(machine)) return refuse({ kind: 'already-embedded' })
+  const unfit = etcd && checkEtcd(etcd, facts)
+  if (unfit !== undefined) return unfit
+  if (facts.address === undefined)
+    return ask({ kind: 'address', given: peerHost(machine) ?? given ?? machine.settings['public_ip'] })
+  if (!facts.address.ok) return refuse(facts.address.error)
+  const address = facts.address.value
+  const taken = isClassic ? checkPorts(address, facts) : undefined
+  if (taken !== undefined) return taken
+
+  const settings = {
+    ...(isClassic && { ...withoutClassicStore, ...baseSettings(machine, id, address) }),
+    ...memberSettings(machine, address, [], etcd?.servers ?? []),
+  }
+  const steps: readonly Step[] = [
+    ...(isClassic ? [{ kind: 'found-cluster', machine: id, address, ca: 'new' } as const] : []),
+    ...(etcd === undefined ? intoMembers(machine) : intoEtcd(machine)),
+    { kind: 'write-settings', settings },
+    // The others are members of the new store only when they have joined it.
+    { kind: 'remove', paths: [filesBesideStore(paths.store, paths.trust).peers] },
+    ...(etcd === undefined ? [{ kind: 'remove', paths: [etcdDirectoryIn(paths.trust)] } as const] : []),
+    ...ifManaged(machine, { kind: 'restart-fleetd' }, { kind: 'wait', goal: { kind: 'healthy' } }),
+  ]
+  const outcome = { kind: 'migrated', isClassic, isStarted: machine.isManaged } as const
+  return { kind: 'steps', steps, outcome, confirmation: { kind: 'migrate', etcdServers: etcd?.servers } }
+}
+
+function intoMembers(machine: Machine): readonly Step[] {
+  const { store } = machine.paths
+  // The copy gets its name last, so that an interrupted command can be repeated.
+  const staged = `${store}.partial`
+  const { request, refusal } = filesBesideStore(store)
+  return [
+    { kind: 'remove', paths: [staged, request, refusal] },
+    { kind: 'copy-store', directory: staged },
+    ...ifManaged(machine, stopFleetd),
+    { kind: 'move-aside', path: store },
+    { kind: 'rename', from: staged, to: store },
+  ]
+}
+
+const intoEtcd = (machine: Machine): readonly Step[] => [
+  { kind: 'copy-store' },
+  ...ifManaged(machine, stopFleetd),
+  // The member must not take another etcd for this one after a restore.
+  { kind: 'remove', paths: [etcdDirectoryIn(machine.paths.trust)] },
+  { kind: 'write-etcd-credentials' },
+]
+
+export function planMigrationEnd({ isForced = false }: RequestOf<'finish-migration'>, { machine }: Facts): Plan {
+  if (!isMember(machine)) return refuse({ kind: 'not-a-member' })
+  return { kind: 'steps', steps: [{ kind: 'resume-engines', isForced }], outcome: { kind: 'migration-finished' } }
+}
