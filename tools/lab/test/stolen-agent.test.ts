@@ -8,7 +8,6 @@ import { Agent, request } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { type Authority, createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
-import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
 import {
   createMachineCsr,
@@ -19,9 +18,9 @@ import {
   writeMachineCredentials,
 } from '@cluster/trust'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { asksForEtcd, etcdSetupFlags, writeEtcdCertificates } from '../src/etcd-for-members.ts'
 import { makeLocalFolder, takeDownLocal } from '../src/local-cluster.ts'
 import { unixRequest } from '../src/unix-http.ts'
+import { isOnEtcd, startMemberStore } from './member-store.ts'
 import { idOf, machineIn } from './token-machine.ts'
 
 const folder = makeLocalFolder()
@@ -32,16 +31,7 @@ const startWorker = () => worker.start(...timeoutFlags, '--public-ip', '127.0.0.
 let stopWorker: () => Promise<void>
 let agentToken = ''
 const connectionsMax = 8
-const isOnEtcd = asksForEtcd(process.env)
-let etcd: AsyncDisposable | undefined
-
-/** Gives the flags with which `cluster init` uses it. */
-async function startEtcd(): Promise<readonly string[]> {
-  const { client, etcdFlags } = await writeEtcdCertificates(join(folder, 'etcd'), '127.0.0.1')
-  const started = await startEtcd3({ count: 3, flags: etcdFlags, tls: client })
-  etcd = started
-  return etcdSetupFlags(started.urls, join(folder, 'etcd'))
-}
+const memberStore = await startMemberStore(folder)
 
 /** Asks with the certificate of a machine. The path is sent as it is. */
 function clientOf({ home }: typeof member) {
@@ -93,8 +83,15 @@ const refusals = (): readonly object[] =>
     .flatMap((line) => (line.includes('"status":401') ? [JSON.parse(line)] : []))
 
 beforeAll(async () => {
-  const store = isOnEtcd ? await startEtcd() : []
-  await member.fleetctl(['cluster', 'init', '127.0.0.1', '--port', String(storePort), ...store, ...member.machineId])
+  await member.fleetctl([
+    'cluster',
+    'init',
+    '127.0.0.1',
+    '--port',
+    String(storePort),
+    ...memberStore.flags,
+    ...member.machineId,
+  ])
   member.start(
     ...timeoutFlags,
     '--public-ip',
@@ -113,7 +110,7 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   await takeDownLocal(folder)
-  await etcd?.[Symbol.asyncDispose]()
+  await memberStore.close()
 })
 
 it('an honest agent runs its unit and gives its log without a refusal', async () => {
