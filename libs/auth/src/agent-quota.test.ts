@@ -85,7 +85,7 @@ it('a write counts before the store has applied it, even if its key is deleted m
   expect([quota.fill('me', large, 'v', 9999), quota.fill('me', large, 'v', 10_000)]).toEqual([0, count])
 })
 
-it('replies to log requests count toward the agent that wrote them', () => {
+it('keys that name no machine count toward the agent that wrote them', () => {
   const quota = openQuota()
   let count = 0
   for (; count < 100 && quota.admit('me', `/f-answers/${count}`, large, count * 60_000); count++) {

@@ -427,13 +427,13 @@ export const stolenMachineBugs: readonly PlantedBug[] = [
     test: ['libs/auth/src/agent-quota.test.ts', 'through another member'],
   },
   {
-    name: 'quota-forgets-replies',
-    about: 'a stored reply no longer counts for its writer',
-    promise: ['docs/security.md', '[^quota-replies]'],
+    name: 'quota-forgets-writer',
+    about: 'a stored key that names no machine no longer counts for its writer',
+    promise: ['docs/security.md', '[^quota-members]'],
     file: 'libs/auth/src/agent-quota.ts',
     find: 'owner ?? before?.machine',
     replace: 'owner',
-    test: ['libs/auth/src/agent-quota.test.ts', 'replies to log requests'],
+    test: ['libs/auth/src/agent-quota.test.ts', 'keys that name no machine'],
   },
   {
     name: 'quota-refuses-renewal',
