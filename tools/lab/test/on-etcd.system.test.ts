@@ -327,6 +327,30 @@ describe.skipIf(etcdSkipReason())('members on etcd', { timeout: 240_000 }, () =>
     },
   )
 
+  it('a user who may write only below /cluster/ is enough', async () => {
+    await using guarded = await startEtcd3({ count: 1 })
+    for (const line of [
+      'user add root:top',
+      'user grant-role root root',
+      'user add fleet:word',
+      'role add fleet',
+      'role grant-permission --prefix fleet readwrite /cluster/',
+      'user grant-role fleet fleet',
+      'auth enable',
+    ])
+      await promisify(execFile)('etcdctl', [`--endpoints=${guarded.urls[0]}`, ...line.split(' ')])
+    const member = machineIn(folder, 10)
+    const init = `cluster init 127.0.0.1 --port ${await threeFreePorts()} ${member.machineId.join(' ')} --etcd ${guarded.urls[0]} --etcd-user fleet`
+    expect((await member.fleetctl(init.split(' '), 'wrong\n')).stderr).toContain('etcd cannot be used')
+    await succeed(member, init, 'word\n')
+    await restart(member)
+    await member.lists(1)
+    await startUnit('guarded', 10, member)
+    await expect.poll(() => statusOf(member), patiently).toMatch(/1 machine.*1 store member.*is well/s)
+    expect(readFileSync(member.config, 'utf8') + member.log()).not.toContain(':word')
+    await stops.get(member)?.()
+  })
+
   it('a revoked member leaves the cluster, although etcd would still serve it', async () => {
     await succeed(first, `machine revoke --yes ${idOf(2)}`)
     await expect.poll(second.log, patiently).toContain('this member has been revoked')

@@ -3,8 +3,7 @@
 import { urlHostname } from '@cluster/http'
 import { siblingUrl } from '@cluster/trust'
 import type { Machine } from '../facts.ts'
-import type { Settings } from '../fleet-conf.ts'
-import { listIn } from '../fleet-conf.ts'
+import { listIn, type Settings } from '../fleet-conf.ts'
 import { memberUrls, urlPrefixAt, urlsIn } from '../layout.ts'
 import { type Refused, refuse } from './plan.ts'
 
