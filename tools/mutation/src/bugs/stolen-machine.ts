@@ -112,6 +112,15 @@ export const stolenMachineBugs: readonly PlantedBug[] = [
     test: ['libs/internal/fleet/test/false-reports.test.ts', 'an infinite start time'],
   },
   {
+    name: 'log-lines-unlimited',
+    about: 'a batch may have any number of log lines',
+    promise: ['docs/security.md', '[^claimed-lines]'],
+    file: 'libs/internal/fleet/src/streams/log-lines.ts',
+    find: 'lines.length <= batchLimits.linesMax',
+    replace: 'lines.length >= 0',
+    test: ['libs/internal/fleet/test/log-stream.test.ts', 'send a costly batch'],
+  },
+  {
     name: 'host-name-beats-id',
     about: 'a host name takes the commands for an ID that begins with it',
     promise: ['docs/security.md', '[^claimed-name]'],
