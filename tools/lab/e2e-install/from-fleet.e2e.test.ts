@@ -124,7 +124,7 @@ it('takes over the keys and the running units of fleet 1.0, and neither restarts
   const firstRun = await show('m2', 'InvocationID', 'web@1.service')
   await sh('m1', 'fleetctl restart web@1.service; fleetctl start loaded.service web@3.service; fleetctl stop g.service')
   expect(await show('m2', 'InvocationID', 'web@1.service')).not.toBe(firstRun)
-  expect(await sh('m1', 'fleetctl journal web@1.service')).toContain('Started')
+  expect(await sh('m2', 'fleetctl journal web@1.service')).toContain('Started')
   expect(await show('m3', 'SubState', 'loaded.service')).toBe('running\n')
   expect(await show('m1', 'SubState', 'web@3.service')).toBe('running\n')
   expect(await onEach((machine) => show(machine, 'SubState', 'g.service'))).toEqual(['dead\n', 'dead\n', 'dead\n'])

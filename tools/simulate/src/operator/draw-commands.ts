@@ -158,7 +158,7 @@ export const omittedCommands: Readonly<Record<string, readonly string[]>> = {
       'machine readdress',
     ],
     ...['context list', 'context use', 'context delete'],
-    ...['cluster init', 'cluster join', 'cluster restore', 'cluster rejoin', 'cluster recover'],
+    ...['cluster init', 'cluster join', 'cluster migrate', 'cluster restore', 'cluster rejoin', 'cluster recover'],
   ],
   'it needs the certificate authority, which the simulated cluster does not have': [
     ...['cluster renew', 'cluster rotate-ca', 'token create', 'token list', 'token cancel', 'backup'],
