@@ -28,6 +28,26 @@ it('a text that fleet 1.0 has stored with blanks around a value does not look ou
   expect([status.kind, startsOf(cluster)]).toEqual(['running', ['start a.service']])
 })
 
+it('a unit that fleet 1.0 has started from such a text is taken over without a restart', async () => {
+  const text = '[Service]\nExecStart=  /bin/sleep infinity \n'
+  await using cluster = await startCluster({ size: 1 })
+  const [name, hash] = ['a.service', createHash('sha1').update(text).digest('hex')]
+  const { id, systemd, kill, start } = cluster.machine(0)
+  await kill()
+  const units = systemd.open()
+  await units.load(name, loadableUnit(sleepServiceText()))
+  await cluster.wait(units.reload().then(() => units.start(name)))
+  await cluster.store.put(keyspace.unitText(hash), encodeUnitText(text))
+  await cluster.store.put(keyspace.targetState(name), 'launched')
+  await cluster.store.put(keyspace.target(name), id)
+  await cluster.store.put(keyspace.jobObject(name), encodeJobObject({ name, hash }))
+  const invocation = async () => (await units.list()).get(name)?.invocationId
+  const before = await invocation()
+  await start()
+  await cluster.clock.advance(30_000)
+  expect([(await stateOf(cluster, name)).activeState, await invocation()]).toEqual(['active', before])
+})
+
 describe('a change of settings', () => {
   it('is loaded and restarts nothing, also if it came while fleetd was stopped', async () => {
     await using cluster = await startCluster({ size: 1 })

@@ -7,7 +7,7 @@ import type { UnitFailureReason } from '@cluster/fleet-api'
 import { SetMultimap } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import type { MachineTask } from '@cluster/scheduler/internal'
-import { describeUnit, readAtMostOne, triggeredUnitName } from '@cluster/unit-file/internal'
+import { describeUnit, hashOptions, readAtMostOne, triggeredUnitName } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
 import type { StoredUnitCommand } from '../registry/codec.ts'
@@ -151,7 +151,9 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
 function runsOldText({ runtimes, view, outdatedInvocationOf }: AgentRoundInput, name: string): boolean {
   const [runtime, unit] = [runtimes.get(name), view.units.get(name)]
   if (runtime?.activeState !== 'active' || runtime.hash === undefined || unit === undefined) return false
-  const isOutdated = runtime.hash !== unit.hash || (runtime.invocationId ?? '') === outdatedInvocationOf(name)
+  // fleet 1.0 may have stored the same options under another hash: docs/rules/fleet.md trap 54.
+  const hasOtherText = runtime.hash !== unit.hash && runtime.hash !== hashOptions(unit.options)
+  const isOutdated = hasOtherText || (runtime.invocationId ?? '') === outdatedInvocationOf(name)
   return isOutdated && describeUnit(unit).role === 'server'
 }
 
