@@ -19,6 +19,11 @@ export async function playOnMachines(
   deviations: StepDeviations,
 ): Promise<readonly Difference[]> {
   await clear(lab)
+  // Without a terminal, `status` asks no question about a host key. The script `ssh-known-hosts` has those questions.
+  if (script['name'] === 'status-journal') {
+    const scan = `ssh-keyscan -t ecdsa ${lab.machines.map(({ address }) => address).join(' ')}`
+    await lab.run('m1', ['sh', '-ec', `cd ${userEnvironment.HOME}; mkdir .fleetctl; ${scan} > .fleetctl/known_hosts`])
+  }
   const inTemplates = (text: string): string =>
     templates.reduce((done, [template, value]) => done.replaceAll(value, template), text)
   const found: Difference[] = []
@@ -122,6 +127,8 @@ const variations: readonly (readonly [RegExp, string])[] = [
   [/ since .*; .*/g, ' since {{ts}}; {{ago}}'],
   [/Main PID: \d+/g, 'Main PID: {{pid}}'],
   [/^ +(Tasks:|Memory:|CPU:|[├└]─).*\n/gm, ''],
+  // systemd shows the last run of a stopped unit only while it keeps the unit in memory.
+  [/(inactive \(dead\)) since .*\n(?: +(?:Duration|Process|Main PID): .*\n)*/g, '$1\n'],
   // Mask the log lines that `status` prints, because they include lines from earlier scripts.
   [/\n\n(?:\{\{ts\}\} (\S+) .*\n)+/g, '\n\n{{log of $1}}\n'],
   [/The authenticity of host '([^ ']+).*?fingerprint is (\S+)\.\n.*?\)\? /gs, '{{asks about $1 $2}}\n'],

@@ -42,7 +42,7 @@ ssh-add -q /run/key
 cat /run/key.pub`
 
 /** Authorizes the public key $1, and prints the machine's host key. */
-const machineSetUp = `useradd -m -s /bin/bash core
+const machineSetUp = `useradd -m -s /bin/bash -G systemd-journal core
 for home in /root /home/core; do mkdir -p $home/.ssh; echo "$1" >$home/.ssh/authorized_keys; touch $home/.hushlogin; done
 printf '[Socket]\\nListenStream=/run/fleet.sock\\nListenStream=0.0.0.0:49153\\nSocketMode=0660\\nSocketGroup=core\\n' >/run/systemd/system/fleetd.socket
 systemctl daemon-reload; systemctl stop fleetd; systemctl start fleetd.socket fleetd

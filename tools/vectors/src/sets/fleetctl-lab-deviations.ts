@@ -3,26 +3,27 @@ import { indexDeviationsByStep } from './fleetctl-deviations.ts'
 
 const cell = (machine: number): string => `node${machine}`
 
-/** What systemctl says on the first machine. */
-const statusHere = (unit: string, description: string, program: string): string => `● ${unit} - ${description}
+/** What systemctl says on a machine. */
+const statusOn = (
+  machine: number,
+  unit: string,
+  description: string,
+  program = 'sleep',
+): string => `● ${unit} - ${description}
      Loaded: loaded (/run/systemd/system/${unit}; linked-runtime; preset: enabled)
      Active: active (running) since {{ts}}; {{ago}}
    Main PID: {{pid}} (${program})
      CGroup: /system.slice/${unit}
 
-{{log of node1}}
-`
-/** The output of `fleetctl status` for a unit on another machine, which comes from fleetd. */
-const statusOn = (machine: number, heading: string, state = 'active (running)'): string => `${heading}
-     Loaded: loaded
-     Active: ${state}
-    Machine: ${cell(machine)}
-
 {{log of node${machine}}}
 `
-const hello = statusHere('hello.service', 'Hello World', 'sh')
-const running = statusOn(2, '● b.service - b')
-const stopped = statusOn(2, '○ b.service - b', 'inactive (dead)')
+const hello = statusOn(1, 'hello.service', 'Hello World', 'sh')
+const stopped = `○ b.service - b
+     Loaded: loaded (/run/systemd/system/b.service; linked-runtime; preset: enabled)
+     Active: inactive (dead)
+
+{{log of node2}}
+`
 const helloLine = '{{ts}} node1 sh[{{pid}}]: Hello, World\n'
 
 const refused = 'ssh: connect to host {{m2.ip}} port 2222: Connection refused'
@@ -45,27 +46,22 @@ check that "ssh ${user}@${address}" works
 })
 
 export const fleetctlLabDeviations = indexDeviationsByStep({
-  'the status of a unit on another machine comes from fleetd, so that nobody needs a login there': {
-    'status-journal 6': { stdout: running },
-    'status-journal 7': { stdout: running, stderr: '', exit: 0 },
-    'status-journal 8': { stdout: running, stderr: '' },
-    'status-journal 9': { stdout: running },
-    'status-journal 10': { stdout: `${hello}\n${running}` },
-    'status-journal 16': { stdout: stopped },
-    'tunnel 11': { stdout: running },
+  'without a terminal, status asks no question about a host key, so the replay has accepted the keys before': {
+    'status-journal 7': { stdout: statusOn(2, 'b.service', 'b'), stderr: '', exit: 0 },
+    'status-journal 8': { stderr: '' },
   },
   'a stopped unit does not hide the units after it, as in systemctl': {
     'status-journal 17': { stdout: `${stopped}\n${hello}` },
   },
   'a global unit has a status and a journal too, on each machine': {
     'status-journal 19': {
-      stdout: [statusHere('g.service', 'g', 'sleep'), statusOn(2, '● g.service - g'), statusOn(3, '● g.service - g')]
-        .map((status, index) => `g.service on ${cell(index + 1)}:\n${status}`)
+      stdout: [1, 2, 3]
+        .map((machine) => `g.service on ${cell(machine)}:\n${statusOn(machine, 'g.service', 'g')}`)
         .join('\n'),
     },
     'status-journal 27': {
       stdout: [1, 2, 3].map((machine) => `{{ts}} node${machine} systemd[{{pid}}]: Started g.service - g.\n`).join(''),
-      stderr: '',
+      stderr: [1, 2, 3].map((machine) => `g.service on ${cell(machine)}:\n`).join(''),
       exit: 0,
     },
   },
