@@ -61,6 +61,17 @@ it('doctor finds no fault on a healthy machine', async () => {
   ])
 })
 
+it("doctor on a member asks its etcd with etcd's credentials, not with the cluster's", async () => {
+  const config = 'trust_dir = "/t"\npeers = "https://10.0.0.1:2380"\netcd_servers = "https://10.0.0.5:2379"'
+  const asked: unknown[] = []
+  await checkHost({
+    ...well,
+    read: async (path) => (path.endsWith('fleet.conf') ? config : path),
+    ask: async (url, tls) => ({ status: asked.push([url, Object.values(tls)]) && 200, aheadMs: 0 }),
+  })
+  expect(asked).toEqual([['https://10.0.0.5:2379/health', Array(3).fill(expect.stringMatching(/^\/t\/etcd\//))]])
+})
+
 it.each<[string, Partial<HostProbe>, string, string]>([
   ['systemd', { run: async () => undefined }, 'error', 'systemd does not run here'],
   ['systemd', { run: async () => 'degraded\n' }, 'warning', 'some units of this machine have failed'],

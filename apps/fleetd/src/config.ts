@@ -326,7 +326,10 @@ export function checkConfig({ values, sources }: Pick<Configuration<typeof optio
       throw badConfigError(`${at('agentSharedPrefixes')}: agent_shared_prefixes: ${problem}`, 'change the list')
   }
   if (storeDir === '' && peers.length > 0 && (usesLocalStore(values) || storeListen === '')) {
-    throw badConfigError(`${at('peers')}: peers needs store_dir`, 'set store_dir, for example to /var/lib/fleet/store')
+    throw badConfigError(
+      `${at('peers')}: peers needs store_dir, or etcd_servers and store_listen`,
+      'let "fleetctl cluster init" write the configuration',
+    )
   }
   if (trustDir === '' && peers.length > 0) {
     const hint =

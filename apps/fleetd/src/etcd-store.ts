@@ -102,8 +102,12 @@ export async function openEtcdStore(config: FleetdConfig, options: StoreOptions)
     generation: external.generation,
     addresses: etcd.addresses,
     listPeers,
-    members: { list: listEtcdMembers, restoredAtMs: () => external.restoredAtMs(cache) },
-    dump: async () => dumpEntries(await kv.range('/'), clock.nowMs()),
+    members: {
+      list: async () => (await listEtcdMembers()).map((member) => ({ ...member, isExternal: true })),
+      gateways: () => external.listMembers(cache).map(({ id }) => id),
+      restoredAtMs: () => external.restoredAtMs(cache),
+    },
+    dump: async () => dumpEntries(await kv.range('/'), clock.nowMs(), log),
     upstream: { endpoints: () => [siblingUrl(peerUrl, 'peer', 'client')], tls },
     failed: running.then(() => new Promise<never>(() => undefined)),
   }

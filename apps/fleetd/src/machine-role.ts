@@ -14,7 +14,7 @@ import { badConfigError, type FleetdConfig } from './config.ts'
  */
 export async function hasAgentRole(config: FleetdConfig): Promise<boolean> {
   const { etcdCertfile: certFile, etcdKeyfile: keyFile } = config
-  // An external store has no roles, so it takes an agent's certificate like any other.
+  // The store of a classic cluster has no roles, so it takes an agent's certificate like any other.
   if (certFile === '' || keyFile === '' || (config.trustDir === '' && !config.disableEngine)) return false
   const { cert = '' } = await readTlsFiles({ certFile, keyFile })
   if (readCertificateRole(readCertificate(cert))?.role !== 'agent') return false

@@ -54,6 +54,11 @@ async function connectStore(config: FleetdConfig, options: StoreOptions): Promis
     log,
   })
   onClose('store', () => kv.close())
+  const listMembers = async () =>
+    (await kv.memberStates()).map(({ isUpstream = false, ...member }) => ({
+      ...member,
+      isExternal: isUpstream || config.trustDir === '',
+    }))
   return {
     kv,
     id: kv.clusterId,
@@ -63,7 +68,7 @@ async function connectStore(config: FleetdConfig, options: StoreOptions): Promis
       isApiNamed: splitApiPrefix(config.etcdServers).api !== undefined,
       connect: async (api) => connectEtcd({ ...access, endpoints: withApiPrefix(api, config.etcdServers) }),
     },
-    members: { list: kv.memberStates, probeDisks: () => writeProbe(kv, config.etcdKeyPrefix) },
+    members: { list: listMembers, probeDisks: () => writeProbe(kv, config.etcdKeyPrefix) },
     upstream: { endpoints: kv.endpoints, tls, guard },
     failed: new Promise(() => undefined),
   }

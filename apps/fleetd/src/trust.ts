@@ -73,7 +73,7 @@ export function withTrustDirTlsDefaults(config: FleetdConfig): FleetdConfig {
 /** The parts of an open store that the CA uses. Only a member has `listPeers` and `dump`. */
 export type TrustStoreParts = {
   readonly kv: Kv
-  readonly members?: Pick<StoreMembers, 'list' | 'remove'> | undefined
+  readonly members?: Pick<StoreMembers, 'list' | 'gateways'> | undefined
   readonly listPeers?: StoreMembersApi['list'] | undefined
   readonly dump?: (() => Promise<StoreContent>) | undefined
 }
@@ -240,11 +240,11 @@ async function listMembers(
   { members, listPeers }: TrustStoreParts,
   { listPresent }: ClusterMachines,
 ): Promise<readonly JoinMember[]> {
-  // A member with a copy of the store is up if that copy answers, and any other if it is registered.
+  // A gateway is up if it is registered, and a member with a copy of the store if that copy answers.
   const listUp = async () =>
-    members?.remove === undefined
-      ? [...(await listPresent(AbortSignal.timeout(10_000)))]
-      : (await members.list()).flatMap(({ id, behind }) => (behind === undefined ? [] : id))
+    members?.gateways === undefined
+      ? ((await members?.list()) ?? []).flatMap(({ id, behind }) => (behind === undefined ? [] : id))
+      : [...(await listPresent(AbortSignal.timeout(10_000)))]
   const [up, listed = []] = await Promise.all([listUp(), listPeers?.()])
   return listed.map(({ id, name, peerUrls: [peerUrl = ''], clientUrls }) => {
     const isUp = up.includes(id)

@@ -1,7 +1,7 @@
 /** The content of a running store without its log, for a backup. `restore.ts` makes a data directory of it. */
 import type { KvSnapshot } from '@cluster/kv'
 import { createMvccStore, createStore, snapshotVersion } from '@cluster/kv-store'
-import { byteStringOf, yieldToEventLoop } from '@cluster/prelude'
+import { byteStringOf, type Logger, yieldToEventLoop } from '@cluster/prelude'
 import { setCommand } from './replica/commands.ts'
 import type { Replica } from './replica/replica.ts'
 import { snapshotParts } from './replica/store-machine.ts'
@@ -24,15 +24,21 @@ export const dumpStore = ({ appliedIndex, appliedTerm, store, v3 }: Replica): St
   parts: snapshotParts({ store, mvcc: v3.store }),
 })
 
-/** The dump of a store that has these entries. A key that is below a value is left out, because the tree has no place for it. */
-export async function dumpEntries({ entries }: KvSnapshot, nowMs: number): Promise<StoreDump> {
+/**
+ * The dump of a store that has these entries. A key below a value has no place in the tree, so it is logged and left out.
+ * Only a client of a shared prefix can make one, and that client must not be able to prevent backups.
+ */
+export async function dumpEntries({ entries }: KvSnapshot, nowMs: number, log: Logger): Promise<StoreDump> {
   const store = createStore()
+  const omitted: string[] = []
   for (const [at, { key, value, ttlSeconds }] of entries.entries()) {
     const deadlineMs = ttlSeconds === undefined ? undefined : nowMs + 1000 * ttlSeconds
     const command = { ...setCommand(`/1${byteStringOf(key)}`, byteStringOf(value)), deadlineMs }
-    store.apply(command, { index: at + 1, timeMs: nowMs })
+    if (store.apply(command, { index: at + 1, timeMs: nowMs }).kind !== 'changed') omitted.push(key)
     if (at % 100 === 99) await yieldToEventLoop()
   }
+  if (omitted.length > 0)
+    log.warn('the backup lacks keys that are below a value', { count: omitted.length, first: omitted[0] })
   const parts = snapshotParts({ store, mvcc: createMvccStore() })
   return { index: entries.length + 1, term: 1, version: snapshotVersion, parts }
 }

@@ -6,7 +6,7 @@ import { type Kv, KvError } from '@cluster/kv'
 import { connectEtcd2, connectEtcd3 } from '@cluster/kv-client/internal'
 import { systemClock as clock, silentLogger as log, seededRandom } from '@cluster/prelude'
 import { kvContract } from '@cluster/testing/contracts/kv'
-import { beforeEach, expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { createV2Emulation } from '../src/emulation/v2-emulation.ts'
 import { createWatchCache } from '../src/emulation/watch-cache.ts'
 import { openStore } from '../src/open-store.ts'
@@ -82,13 +82,10 @@ async function openEmulation() {
   }
 }
 
-// A listing of the v2 API cannot show a value with keys below it. The next test has what happens instead.
-beforeEach(({ task, skip }) => skip(task.name === 'takes a value where others are below, and keeps them'))
-
 kvContract({
   name: 'the v2 emulation',
   open: openEmulation,
-  supports: { found: false, directories: false, remakes: false },
+  supports: { found: false, directories: false, nestedValues: false, remakes: false },
 })
 
 async function open() {

@@ -99,7 +99,7 @@ export type TestMachineOptions = {
   readonly systemd?: FakeSystemd | undefined
   /** The repository of backups that it shares with other machines. Default: one of its own. */
   readonly repository?: FakeSnapshot[] | undefined
-  /** Its part in keeping large files, asked at each start. Default: none, as with an external store. */
+  /** Its part in keeping large files, asked at each start. Default: none, as in a classic cluster. */
   readonly largeFiles?: ((id: string) => Omit<LargeFileOptions, 'storage'>) | undefined
   /** Further dependencies of fleetd, such as `audit` or `streamPorts`. */
   readonly ports?:

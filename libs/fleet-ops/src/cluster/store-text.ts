@@ -19,7 +19,10 @@ export const quorumRemedies = (isExternal: boolean | undefined): { first: Remedy
   isExternal
     ? {
         first: { text: 'to find the cause', command: 'etcdctl endpoint health --cluster' },
-        lastResort: { text: 'only if they are permanently lost', command: 'etcdutl snapshot restore FILE' },
+        lastResort: {
+          text: 'only if they are permanently lost, for an etcd',
+          command: 'etcdutl snapshot restore FILE',
+        },
       }
     : {
         first: { text: 'to find the cause, on each member', command: 'fleetctl doctor' },

@@ -139,7 +139,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     engineVersionTooNew: (fields: { found: number; ours: number }): void =>
       fields.found === migrationEngineVersion
         ? log.warn('the cluster is moving to another store; no unit is placed or moved until that is finished', {
-            hint: 'when all machines use the new store: fleetctl cluster migrate --finish; if kvctl has begun it: kvctl migrate --finish OLD NEW, or when all have stayed with the old one: kvctl migrate --finish NEW OLD',
+            hint: 'when all machines use the new store, run "fleetctl cluster migrate --finish". If kvctl began the move, run "kvctl migrate --finish OLD NEW"; swap the two to stay with the old store',
           })
         : log.warn('the registry belongs to a newer engine; this engine stays inactive', fields),
     engineRound({ seconds, tasks: count }: { seconds: number; tasks: number }): void {

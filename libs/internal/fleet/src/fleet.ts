@@ -162,7 +162,7 @@ export type Fleet = {
   readonly isServing: () => boolean
   /** The names and states of this machine's units as one line of JSON, as fleet prints it on SIGUSR1. */
   readonly dumpState: () => string
-  /** Lists the members of a store that is elsewhere, and publishes those that only this machine cannot reach. Call it when one is lost or back. */
+  /** Lists the members of the store, and publishes those that only this machine cannot reach. Call it when one is lost or back. */
   readonly checkStoreAccess: () => void
   /** Changes the machine's metadata, capacity or address without restarting anything. */
   readonly reconfigure: (change: Partial<Omit<FleetMachine, 'id' | 'bootId' | 'hostId'>>) => void
@@ -211,9 +211,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const agent = config.isAgent ? here.machine : undefined
   const settings = { prefix: config.prefix, policy, version, agent, largeFileQuotaBytes }
   const workers = startWorker && createWorkerPool({ ...context, probePort: options.probePort, startWorker, settings })
-  const store = storeAccess
-    ? { ...options.store, list: storeAccess.list, probeDisks: undefined, observer: here.machine }
-    : options.store
+  const store = storeAccess && { ...options.store, list: storeAccess.list, observer: here.machine }
   const controllers: readonly Controller[] = [
     ...agentControllers(context),
     ...(config.engineDisabled ? [] : leaderControllers(context)),
@@ -310,10 +308,9 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const checkpointer = await openCheckpointer(options.records ?? createMemoryCheckpointStorage(), here, log)
   const { rebooter = { refusal: 'it has no means to' } } = options
   const boot = { bootId, rebootRefusal: 'refusal' in rebooter ? rebooter.refusal : undefined }
-  // The members of the embedded store report the links between them by themselves.
-  const remoteStore = options.store?.remove === undefined ? options.store : undefined
   const storeAccess =
-    remoteStore && createStoreAccess({ ...remoteStore, onChange: (): void => registration.refresh(), clock, random })
+    options.store &&
+    createStoreAccess({ ...options.store, onChange: (): void => registration.refresh(), clock, random })
   const registration = createRegistration({
     ...shared,
     machine: () => {

@@ -1,4 +1,5 @@
 /** Reboots in turn on the real engine and agents. More is in reboot-faults.test.ts. */
+import { testMachineId } from '@cluster/testing/internal'
 import { storeMember } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 import { locateStoreMembers } from '../src/leader/reboots/store-members.ts'
@@ -72,6 +73,29 @@ it('a machine is not cleared if another member of the store fails during its dra
   expect(world.rebootCounts()).toEqual([0, 0, 0])
 })
 
+/** The ports of a cluster on an etcd of three other hosts, of which these machines are the members. */
+function onEtcd(...members: readonly number[]) {
+  const list = async () => ['a', 'b', 'c'].map((id) => ({ ...storeMember(id), isExternal: true }))
+  const machine = { ports: { store: { list, gateways: () => members.map(testMachineId) } } }
+  return { size: 4, config: { rebootSlots: 4 }, machines: { 0: machine, 1: machine, 2: machine, 3: machine } }
+}
+
+it('the members of a cluster on etcd reboot one at a time, however many slots there are', async () => {
+  await using world = await createRebootWorld(onEtcd(1, 2))
+  await world.request([1, 2, 3])
+  const holders = new Set<string>()
+  await world.untilDone(async () => holders.add((await world.slots()).map(({ machine }) => machine).join()))
+  const together = (...machines: number[]) =>
+    [...holders].some((line) => machines.every((at) => line.includes(testMachineId(at))))
+  expect([together(1, 2), together(1, 3)]).toEqual([false, true])
+})
+
+it('the reboot of the only member of a cluster on etcd gets a warning', async () => {
+  await using world = await createRebootWorld(onEtcd(0))
+  expect((await world.request([1])).warnings).toEqual([])
+  expect((await world.request([0])).warnings).toEqual([expect.stringContaining('m0 is the only member')])
+})
+
 it('a machine keeps its slot until its units have been ready for MinReadySec=', async () => {
   await using world = await createRebootWorld()
   await world.apply([service('db.service', 'v1', ['MachineMetadata=n=1', 'MinReadySec=15'])])
@@ -104,7 +128,7 @@ it.each([
   ['its name, which is a host name', { name: 'm1' }],
   ['the host name in its peer URL', { peerUrls: ['https://m1:2380'] }],
   ['the address in its peer URL', { peerUrls: ['https://10.0.0.2:2380'] }],
-])('a member of an external store is recognised by %s', async (_, member) => {
+])('a member of an etcd is recognised by %s', async (_, member) => {
   await using world = await createRebootWorld({ size: 2 })
   const located = locateStoreMembers(await world.registry.readView(), [storeMember('e', member)])
   expect(located).toMatchObject([{ machines: [world.machine(1).id] }])

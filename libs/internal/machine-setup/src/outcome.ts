@@ -177,7 +177,7 @@ export const describeOutcome = (outcome: Outcome, successorLine?: string): reado
       '  fleetctl cluster migrate --finish',
       ...(isClassic ? [keepKey] : []),
     ])
-    .with({ kind: 'migration-finished' }, () => ['Units are placed again. No engine acts on the old store any more.'])
+    .with({ kind: 'migration-finished' }, () => ['Units are placed again.'])
     .with({ kind: 'joined' }, ({ url, address, isMember, isUnchanged, successorOf, needsRestart }) => [
       isUnchanged
         ? 'This machine has a new certificate. Its configuration stays as it is.'

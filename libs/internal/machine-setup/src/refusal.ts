@@ -100,7 +100,7 @@ export function describeRefusal(refusal: Refusal): { readonly message: string; r
     )
     .with({ kind: 'machines-missing' }, ({ machines }) =>
       say(
-        `these machines have units, and do not use this store yet: ${machines.join(', ')}`,
+        `these machines do not use this store yet: ${machines.join(', ')}`,
         'paste the line of a token there. If they are lost, add --force, and their units move',
       ),
     )

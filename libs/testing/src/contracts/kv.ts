@@ -48,6 +48,8 @@ export type KvOptionalFeatures = {
    * Without them, deleting a prefix sends one event per key.
    */
   readonly directories: boolean
+  /** Without directories: a key may have a value and keys below it. Default `true`. */
+  readonly nestedValues?: boolean | undefined
   /** An unconditional put on an existing key resets its `createdRevision`. Default `true`. */
   readonly remakes?: boolean | undefined
 }
@@ -64,7 +66,7 @@ export type KvContractOptions = {
 export function kvContract(options: KvContractOptions): void {
   checkArgument.members('options', options, { name: is.string, open: is.function, supports: is.object })
   const { name, open, supports } = options
-  const { remakes = true } = supports
+  const { remakes = true, nestedValues = true } = supports
   describe(`${name} keeps the contract of a key-value store`, () => {
     let opened: KvStoreUnderTest | undefined
     let prefixes = 0
@@ -261,7 +263,7 @@ export function kvContract(options: KvContractOptions): void {
           expect(await kv.delete(`${at}/dir`)).toEqual(conflictAt(`${at}/dir`, undefined))
           expect((await kv.get(`${at}/dir/a`))?.value).toBe('x')
         })
-      } else {
+      } else if (nestedValues) {
         it('takes a value where others are below, and keeps them', async () => {
           const { kv, at } = start()
           await put(kv, `${at}/dir/a`, 'x')

@@ -86,7 +86,7 @@ export function createCluster(
       host: { spawn: (request) => spawnWorkload(host, request) ?? spawnBackup(host, request), hasPath },
     })
     const isWorker = index >= (Number(memberCount) || 3)
-    // As in fleetd, only a cluster with members has agents. On an external store, workers have `disable_engine`.
+    // As in fleetd, only a cluster with members has agents. In a classic cluster, workers have `disable_engine`.
     const isAgent = isWorker && Number(memberCount) > 0
     const agentView = isWorker && view === 'slice' ? 'slice' : 'auto'
     const refuse = () => Promise.reject(new Error('the membership of the simulated store is fixed'))
@@ -109,7 +109,7 @@ export function createCluster(
       largeFiles: network.members.size === 0 ? undefined : largeFilesOf,
       ports: {
         ...(Number(memberCount) > 0 && { store: isAgent ? { ...membership, remove: undefined } : membership }),
-        // On an external store there are no links, so a fleetd has streams only to its own machine.
+        // In a classic cluster there are no links, so a fleetd has streams only to its own machine.
         ...(Number(memberCount) > 0 && linkPorts),
         streamPorts,
         probePort,

@@ -185,7 +185,7 @@ export async function typeRemedies(operator: Operator): Promise<readonly Cluster
         'remedy',
         'correct',
       )
-      // On an external store, machines have no links, and the operator cannot type on another machine.
+      // In a classic cluster, machines have no links, and the operator cannot type on another machine.
       const isElsewhere = / on m\d .*run the command there/.test(output ?? '')
       // Another remedy has to come first: that of the home, or of an instance without its data that takes up the budget.
       const waitsForBudget =

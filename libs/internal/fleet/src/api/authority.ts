@@ -41,15 +41,14 @@ const revokeMachine = withAuthority<'revokeMachine'>(
     noteRequest('machine', name, 'revoke')
     // The member is removed first: the store may need its vote to commit the removal.
     // `list` waits for a member that is down, which would slow down the revocation of many agents.
-    const mayBeMember = (await clusterInfo?.())?.members.some(({ machineId }) => machineId === name) !== false
-    const voter = (mayBeMember && store?.remove ? await store.list() : undefined)?.find((one) => one.name === name)
-    const isMember = store?.remove === undefined ? mayBeMember : voter !== undefined
-    if (isMember) await authority.checkKey()
-    const refusal =
-      voter === undefined
-        ? await (isMember ? checkCopiesWithout(context, name, signal) : undefined)
-        : await removeMember(context, voter.id, signal)
-    if (refusal !== undefined) return refusal
+    if ((await clusterInfo?.())?.members.some(({ machineId }) => machineId === name) !== false) {
+      await authority.checkKey()
+      const replica = (await store?.list())?.find((one) => one.name === name && !one.isExternal)
+      const refusal = await (replica === undefined
+        ? checkCopiesWithout(context, name, signal)
+        : removeMember(context, replica.id, signal))
+      if (refusal !== undefined) return refusal
+    }
     return (await authority.revoke(name, keep)) ? undefined : errorReply(409, `no machine has had the ID ${name}`)
   },
 )

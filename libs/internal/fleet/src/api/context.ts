@@ -55,8 +55,10 @@ export type ListCertificates = (signal: AbortSignal) => Promise<readonly FleetCe
 
 /** Membership operations of a store that is embedded in fleetd. */
 export type StoreMembers = {
-  /** The members of the store, with their health. `isUpstream` marks those of an etcd behind the members of the cluster. */
-  readonly list: () => Promise<readonly (FleetStoreMember & { readonly isUpstream?: true | undefined })[]>
+  /** The members of the store, with their health. `isExternal` marks those that run outside fleetd. */
+  readonly list: () => Promise<readonly (FleetStoreMember & { readonly isExternal?: boolean | undefined })[]>
+  /** The IDs of the machines that serve the store to agents, but have no copy of it. */
+  readonly gateways?: (() => readonly string[]) | undefined
   /** Why this machine's own member is down, while it works through the others. */
   readonly localProblem?: () => string | undefined
   /** Makes a write that changes nothing but must be flushed. Resolves to whether it was committed, and never rejects. */

@@ -133,6 +133,11 @@ async function warningsOf({ store, describeServer }: ApiContext, view: ClusterVi
   const effect = 'no unit can be started or moved meanwhile, and units with AtMostOne=true stop'
   if (new Set([...view.machines.keys(), ...view.records.machineRecord.keys()]).size === 1)
     return ['The cluster has only this machine: all units are down during the reboot, whatever their budgets.']
+  const [gateway, ...spare] = store?.gateways?.() ?? []
+  if (gateway !== undefined && spare.length === 0 && ids.includes(gateway))
+    return [
+      `${nameOf(view, gateway) ?? gateway} is the only member, so no agent reaches the store while it reboots: ${effect}.`,
+    ]
   // Without the port, this fleetd embeds a store without peers.
   const own = { id: '', name: describeServer?.().hostName ?? '', peerUrls: [], leads: true, votes: true }
   const members = store === undefined ? [own] : await store.list().catch(() => [])

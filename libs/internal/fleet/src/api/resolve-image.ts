@@ -87,7 +87,7 @@ export const resolveImage: RouteHandler<'resolveImage'> = async (context, call) 
   return { kind: 'failed', text, hint }
 }
 
-/** The members, and then the agents. With an external store there are no streams to others, and this machine stands in. */
+/** The members, and then the agents. In a classic cluster there are no streams to others, and this machine stands in. */
 function rankMachines(streams: StreamHub, view: ClusterView, candidates: readonly string[]): readonly string[][] {
   const reached = [...new Set(candidates)].filter((machine) => view.machines.has(machine) && streams.reaches(machine))
   const machines = reached.length > 0 ? reached : [streams.machine].filter(streams.reaches)

@@ -15,17 +15,15 @@ export const getStoreStatus: RouteHandler<'store'> = async (context) => {
 }
 
 /** `undefined` if the store is embedded without peers. */
-export async function readStoreMembership(context: Pick<ApiContext, 'store' | 'storeConflicts' | 'agent'>) {
-  const { store, storeConflicts, agent } = context
+export async function readStoreMembership(context: Pick<ApiContext, 'store' | 'storeConflicts'>) {
+  const { store, storeConflicts } = context
   const [listed, found = []] = await Promise.all([store?.list().catch(explainIsolation), storeConflicts?.()])
   if (listed === undefined) return undefined
-  const members = listed.map(({ isUpstream, ...member }) => withConflicts(member, found))
+  const members = listed.map(({ isExternal, ...member }) => withConflicts(member, found))
   const conflicts = found.length === 0 ? undefined : found
-  const isExternal =
-    (agent === undefined ? store?.remove === undefined : listed.some(({ isUpstream }) => isUpstream)) || undefined
   const observer = members.some(({ unreachedPort }) => unreachedPort !== undefined) ? store?.observer : undefined
   return {
-    isExternal,
+    isExternal: listed.some(({ isExternal }) => isExternal) || undefined,
     mayFail: failureTolerance(members),
     members,
     observer,

@@ -1,5 +1,6 @@
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it, onTestFinished } from 'vitest'
+import { machineRecordCodec } from '../registry/codec.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { copyStoreKeys, finishMigration, switchStore } from './migrate-store.ts'
 
@@ -50,6 +51,16 @@ it('the end of a migration also waits for a machine that has no units', async ()
   await switchStore(stores)
   await stores.from.put(keyspace.machine('m2'), '{}', { ttlSeconds: 5 })
   expect(await finishMigration(stores, false)).toEqual({ kind: 'waits', missing: ['m1', 'm2'] })
+})
+
+it('the end of a migration waits for each machine that was up, also without a look at the old store', async () => {
+  const stores = await openStores()
+  const record = { publicIp: '', metadata: {}, version: '', clusterVersion: 1 }
+  await stores.from.put(keyspace.machineRecord('up'), machineRecordCodec.encode(record))
+  await stores.from.put(keyspace.machineRecord('down'), machineRecordCodec.encode({ ...record, downSinceMs: 1 }))
+  await switchStore(stores)
+  const result = await finishMigration({ ...stores, from: stores.to }, false)
+  expect(result).toEqual({ kind: 'waits', missing: ['m1', 'up'] })
 })
 
 it('the records of large files are not copied', async () => {

@@ -9,7 +9,7 @@ import { isKeyUnderPrefix } from '@cluster/kv/internal'
 import { type Clock, isClusterError } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
 import { forEachLimited } from '../for-each-limited.ts'
-import { decodeAccessRules, migrationEngineVersion } from '../registry/codec.ts'
+import { decodeAccessRules, machineRecordCodec, migrationEngineVersion } from '../registry/codec.ts'
 import type { Keyspace } from '../registry/keyspace.ts'
 import { planCopy } from './plan-copy.ts'
 
@@ -94,7 +94,7 @@ export async function switchStore(migration: StoreMigrationOptions, signal?: Abo
 }
 
 export type FinishMigrationResult =
-  /** `missing`: machines that have units or are still in the old store, and have not registered in the new one. */
+  /** `missing`: machines that have units, were up at the switch or are still in the old store, and have not registered in the new one. */
   | { readonly kind: 'waits'; readonly missing: readonly string[] }
   /**
    * `leftBehind`: units that only the old store has, because they were submitted there after the last copy or destroyed
@@ -121,7 +121,7 @@ export async function finishMigration(
     throw error
   })
   const before = clusterOf(old.entries, keyspace)
-  const expected = new Set([...after.placedOn, ...before.machines])
+  const expected = new Set([...after.placedOn, ...after.recordedUp, ...before.machines])
   const missing = [...expected].filter((id) => !after.machines.has(id)).sort()
   if (missing.length > 0 && !isComplete) return { kind: 'waits', missing }
   await release(to, keyspace)
@@ -247,11 +247,19 @@ async function release(kv: Kv, keyspace: Keyspace): Promise<true> {
 
 function clusterOf(entries: readonly KvEntry[], keyspace: Keyspace) {
   const [machines, placedOn, units] = [new Set<string>(), new Set<string>(), new Set<string>()]
+  const recordedUp = new Set<string>()
   for (const { key, value } of entries) {
     const meaning = keyspace.parse(key)
+    if (meaning.kind === 'machine-record' && isRecordedUp(value)) recordedUp.add(meaning.machine)
     if (meaning.kind === 'machine') machines.add(meaning.machine)
     if (meaning.kind === 'target') placedOn.add(value)
     if (meaning.kind === 'job-object') units.add(meaning.unit)
   }
-  return { machines, placedOn, units }
+  return { machines, placedOn, recordedUp, units }
+}
+
+/** Whether the machine was up when the engines paused. */
+function isRecordedUp(value: string): boolean {
+  const record = machineRecordCodec.decode(value)
+  return record.ok && record.value.downSinceMs === undefined
 }

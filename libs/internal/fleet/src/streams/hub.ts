@@ -59,7 +59,7 @@ export function createStreamHub({ machine: self, serveHere, hasMembers, clock }:
 
   const reaches = (machine: string): boolean => (machine === self ? serveHere !== undefined : links.has(machine))
   const whyUnreached = hasMembers
-    ? 'it has no stream connection to this fleetd: it is down, or cannot reach port 2381'
+    ? 'it has no stream connection to this fleetd: it may be down, reconnecting, or unable to reach port 2381'
     : `${needsMembers.text}; ${needsMembers.hint}`
 
   async function connect(machine: string): Promise<MessageSocket | undefined> {

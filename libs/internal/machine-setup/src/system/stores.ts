@@ -134,7 +134,7 @@ export async function copyStore(
   }
 }
 
-/** @throws `machine-setup/refused` while machines with units have not registered in this machine's store; KvError */
+/** @throws `machine-setup/refused` while machines have not registered in this machine's store; KvError */
 export async function resumeEngines({ signal }: SetupHost, machine: Machine, isForced: boolean): Promise<void> {
   await using kv = await connectToOwnStore(machine)
   const result = await finishMigration({ from: kv, to: kv, keyspace: keyspaceOf(machine) }, isForced, signal)

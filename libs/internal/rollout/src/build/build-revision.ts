@@ -77,7 +77,7 @@ const wholeDirectory = { path: '', line: 1 }
  * @returns on failure all errors and warnings, sorted by file and line
  */
 export function buildRevision(source: RevisionSource): Result<BuiltRevision, readonly SourceProblem[]> {
-  // Archives come second: an external store cannot have them, and `diff` cannot show their lines.
+  // Archives come second: a classic cluster cannot have them, and `diff` cannot show their lines.
   const { result, exceedsStore } = build(source, { usesArchives: false })
   return exceedsStore ? build(source, { usesArchives: true }).result : result
 }

@@ -5,7 +5,7 @@ import { planReboots, type RebootObservation, type RebootWrite, type Round } fro
 import { listProbedMembers } from '../../disk-probe.ts'
 import { activeRescheduleBrake, type ClusterView } from '../../registry/cluster-view.ts'
 import type { LeaderContext } from '../context.ts'
-import { locateStoreMembers } from './store-members.ts'
+import { locateStoreMembers, observeGateways } from './store-members.ts'
 
 /** Timers and the health of the store change without an event, so a reboot that is under way is planned this often. */
 const replanMs = 1000
@@ -49,7 +49,10 @@ export function createRebootCoordinator(leader: LeaderContext) {
     const storeMembers = (): typeof located => {
       if (store === undefined) return []
       if (answer !== undefined && round.nowMs - answer.atMs <= membersMaxAgeMs) {
-        located ??= answer.members && locateStoreMembers(view, answer.members)
+        located ??= answer.members && [
+          ...locateStoreMembers(view, answer.members),
+          ...observeGateways(view, store.gateways?.() ?? []),
+        ]
         return located
       }
       isComplete = false

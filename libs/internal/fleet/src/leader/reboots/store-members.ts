@@ -8,7 +8,7 @@ import type { ClusterView } from '../../registry/cluster-view.ts'
 /** A member that has restarted counts as healthy again when it lacks at most this many log entries. */
 const behindMax = 1000
 
-/** An embedded member is named after its machine. A member of an external store is recognised by its address. */
+/** An embedded member is named after its machine. A member of an etcd or kvd is recognised by its address. */
 export function locateStoreMembers(
   { machines, records }: ClusterView,
   members: readonly FleetStoreMember[],
@@ -34,3 +34,12 @@ export function locateStoreMembers(
     }
   })
 }
+
+/** Agents reach the store only through its gateways, so those reboot one at a time, like members without a vote. */
+export const observeGateways = ({ machines }: ClusterView, gateways: readonly string[]): ObservedStoreMember[] =>
+  gateways.map((id) => ({
+    name: id,
+    machines: [id],
+    votes: false,
+    isHealthy: machines.has(id) && machines.get(id)?.shutdown === undefined,
+  }))
