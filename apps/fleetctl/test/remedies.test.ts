@@ -927,6 +927,23 @@ it('status and engine name the pause of a move to another store at once, and do 
   expect([exit, JSON.parse(stdout)]).toEqual([1, { machine: null, pause }])
 })
 
+it.each([
+  ['999', 'fleetctl cluster migrate --finish'],
+  ['998', 'fleetctl token create --store'],
+])(
+  'during a move (%s), status does not take a machine that may use the other store for lost',
+  async (version, command) => {
+    await using faulty = await openFaultyCluster()
+    await faulty.cluster.store.put(createKeyspace(registryPrefix).engineVersion, version)
+    await faulty.cluster.machine(3).powerOff()
+    await faulty.cluster.clock.advance(90_000)
+    const problems = await readProblems(faulty)
+    expect(problems.filter(({ code }) => ['lost', 'engines-paused'].includes(code))).toMatchObject([
+      { remedy: { command } },
+    ])
+  },
+)
+
 it('an agent that reaches one member gives the same status as a member', async () => {
   await using faulty = await openFaultyCluster()
   const { cluster, members, fleetctlOn } = faulty

@@ -7,7 +7,6 @@ import { createV2Emulation, createWatchCache, dumpEntries } from '@cluster/kv-se
 import { systemClock as clock, systemRandom as random, tryOrUndefined } from '@cluster/prelude'
 import {
   createFileCredentialStorage,
-  etcdDirectoryIn,
   etcdFileIn,
   etcdLoginOf,
   etcdNamespace,
@@ -16,6 +15,7 @@ import {
   readEtcdCredentials,
   resolveTrustDirectoryPaths,
   siblingUrl,
+  watermarkFileIn,
 } from '@cluster/trust'
 import { createAgentGate } from './agent-gate.ts'
 import type { FleetdConfig } from './config.ts'
@@ -47,7 +47,7 @@ export async function openEtcdStore(config: FleetdConfig, options: StoreOptions)
     machine,
     peerUrl,
     storage: createFileCredentialStorage(resolveTrustDirectoryPaths(trustDir)),
-    file: openWatermarkFile(etcdDirectoryIn(trustDir)),
+    file: openWatermarkFile(watermarkFileIn(trustDir)),
     clock,
     random,
     log,

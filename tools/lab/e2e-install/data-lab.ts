@@ -1,7 +1,7 @@
 /** What the tests of backups share: a cluster with restic, whose first machine keeps the store and the repositories. */
 import type { EngineChoice } from '../src/plain-machines.ts'
 import { until } from '../src/until.ts'
-import { type GuideLab, installPackages, openPackagedCluster } from './guide.ts'
+import { type ClusterShape, type GuideLab, installPackages, openPackagedCluster } from './guide.ts'
 
 /** The machines that run the units. */
 export const workers = ['m2', 'm3'] as const
@@ -43,12 +43,13 @@ export async function prepareDataMachines(cluster: GuideLab, server: string, pac
   )
 }
 
-/** Three machines with podman, restic and these Debian packages. `m1` is cordoned. */
+/** By default three machines with podman, restic and these Debian packages. `m1` is cordoned. */
 export async function openDataCluster(
   packages: readonly string[] = [],
   engine: EngineChoice = 'podman',
+  size: Pick<ClusterShape, 'members' | 'agents'> = { members: 1, agents: 2 },
 ): Promise<GuideLab> {
-  const cluster = await openPackagedCluster({ members: 1, agents: 2, engine })
+  const cluster = await openPackagedCluster({ ...size, engine })
   try {
     await prepareDataMachines(cluster, 'm1', packages)
     await cluster.sh('m1', 'fleetctl secret init; fleetctl cordon node1')
@@ -72,8 +73,8 @@ export const writeFiles = ({ sh }: GuideLab, machine: string, files: Readonly<Re
   )
 
 /** Runs a script in /home of `m1`, and gives its exit code and all its output. */
-export async function attempt({ lab }: GuideLab, script: string) {
-  const { code, stdout } = await lab.exec('m1', ['bash', '-ec', `exec 2>&1; cd /home\n${script}`], {
+export async function attempt({ lab }: GuideLab, script: string, machine = 'm1') {
+  const { code, stdout } = await lab.exec(machine, ['bash', '-ec', `exec 2>&1; cd /home\n${script}`], {
     timeoutMs: 300_000,
   })
   return { code, output: stdout }

@@ -1,13 +1,20 @@
 /** The blocks of docs/choosing-a-store.md, while PostgreSQL takes inserts and a web service takes requests. */
+import { setTimeout as delay } from 'node:timers/promises'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { until } from '../src/until.ts'
-import { attempt, openDataCluster, untilSucceeds, workers, writeFiles } from './data-lab.ts'
+import { attempt, openDataCluster, untilSucceeds, writeFiles } from './data-lab.ts'
 import { type GuideLab, lastLine, startEtcd } from './guide.ts'
 import { askScript, block, exampleFiles } from './postgres-lab.ts'
 
 const guide = readMarkedBlocks('choosing-a-store.md')
+const [followers, workers] = [
+  ['m2', 'm3'],
+  ['m2', 'm3', 'm4'],
+]
 let cluster: GuideLab
+/** Longer than the package's `agent_ttl`. */
+const fencingMs = 10_000
 let etcdFlags = ''
 let invocations = ''
 const sh = (script: string, machine = 'm1'): Promise<string> => cluster.sh(machine, `exec 2>&1; cd /home\n${script}`)
@@ -24,6 +31,13 @@ Replicas=2
 Conflicts=web@*
 Port=8080
 MinReadySec=1`,
+  'web/single@.service': `[Service]
+ExecStart=/bin/sleep infinity
+[X-Fleet]
+Replicas=3
+Conflicts=single@*
+AtMostOne=true
+MinReadySec=1`,
   ask: askScript,
   /** Each request adds a line to the witness. The name of the web service resolves on each request. */
   load: `while sleep 0.1; do
@@ -33,23 +47,23 @@ done >> /home/witness 2>&1`,
 }
 
 const readInvocations = async (): Promise<string> => {
-  const show = "systemctl show --property Id,InvocationID db.service 'web@*'"
+  const show = "systemctl show --property Id,InvocationID db.service 'web@*' 'single@*'"
   return (await Promise.all(workers.map((machine) => sh(show, machine)))).join('')
 }
 
 async function expectUndisturbed(): Promise<void> {
-  await untilSucceeds(cluster, 'm1', "(fleetctl status || true) | grep '3 machines; node1 places units'")
+  await untilSucceeds(cluster, 'm1', "(fleetctl status || true) | grep '4 machines; node. places units'")
   const witness = async () => (await sh('cat witness')).trim().split('\n')
   const before = (await witness()).length
   const lines = await until(witness, { what: 'more requests', is: ({ length }) => length > before + 5 })
   expect(lines.filter((line) => line !== 'served')).toEqual([])
   expect(await readInvocations()).toBe(invocations)
   // An agent serves a stream, and takes an order.
-  await sh(`fleetctl exec db -- true; fleetctl machine label node2 moved=$RANDOM`)
+  await sh(`fleetctl exec db -- true; fleetctl machine label node4 moved=$RANDOM`)
 }
 
 beforeAll(async () => {
-  cluster = await openDataCluster(['postgresql', 'busybox'])
+  cluster = await openDataCluster(['postgresql', 'busybox'], 'podman', { members: 3, agents: 1 })
   await writeFiles(cluster, 'm1', files)
   await sh(`${block('db:prepare')}\n${block('db:apply')}\nfleetctl apply --yes web/`)
   await untilSucceeds(cluster, 'm1', "echo 'create table rows (id serial)' | sh /home/ask 5432")
@@ -70,7 +84,14 @@ it.each([
   ['back', 'migrate:to-members', undefined],
 ])('the store moves %s without a restart of a unit or a lost request', async (_, mark, isExternal) => {
   await sh(`cd; ${typed(mark).replace(/--etcd .*/s, etcdFlags)}`)
-  await sh(typed('migrate:finish'))
+  for (const follower of followers) {
+    expect((await attempt(cluster, 'fleetctl cordon node4', follower)).output).toContain('moved to another store')
+    expect((await attempt(cluster, typed('migrate:finish'))).output).toContain('do not use this store yet')
+    await sh(lastLine(await sh('fleetctl token create --store')), follower)
+    // A machine whose store has lost its quorum would stop its units with AtMostOne=true meanwhile.
+    if (isExternal && follower === 'm2') await delay(fencingMs)
+  }
+  await untilSucceeds(cluster, 'm1', typed('migrate:finish'))
   expect(JSON.parse(lastLine(await sh("fleetctl store --output json | tr -d '\\n'"))).isExternal).toBe(isExternal)
   await expectUndisturbed()
 })

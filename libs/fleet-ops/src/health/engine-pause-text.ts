@@ -9,16 +9,24 @@ export type EnginePause = NonNullable<FleetEngineLeader['pause']>
 export function describeEnginePause(pause: EnginePause): { readonly message: string; readonly remedy: Remedy } {
   const { key, version, clusterVersion, cause } = pause
   const message = `the engines are paused, because ${key} is ${version}: no unit is placed or moved`
-  const remedy =
-    cause === 'migration'
-      ? {
-          text: 'finish the move to another store, when all machines use the new one',
-          command: 'fleetctl cluster migrate --finish',
-          lastResort: { text: 'if kvctl has begun it', command: 'kvctl migrate --finish OLD NEW' },
-        }
-      : {
-          text: 'when every machine is up and runs this fleetd, on a machine of the store',
-          command: `ETCDCTL_API=2 etcdctl set ${shellQuoted(key)} ${clusterVersion}`,
-        }
-  return { message, remedy }
+  const remedies: Record<EnginePause['cause'], Remedy> = {
+    migration: {
+      text: 'finish the move to another store, when all machines use the new one',
+      command: 'fleetctl cluster migrate --finish',
+      lastResort: { text: 'if kvctl has begun it', command: 'kvctl migrate --finish OLD NEW' },
+    },
+    moved: {
+      text: 'the cluster has moved to another store. For this machine to follow, paste the line that a member there prints',
+      command: 'fleetctl token create --store',
+      lastResort: {
+        text: 'if no machine has moved, to stay with this store',
+        command: 'fleetctl cluster migrate --finish',
+      },
+    },
+    other: {
+      text: 'when every machine is up and runs this fleetd, on a machine of the store',
+      command: `ETCDCTL_API=2 etcdctl set ${shellQuoted(key)} ${clusterVersion}`,
+    },
+  }
+  return { message, remedy: remedies[cause] }
 }

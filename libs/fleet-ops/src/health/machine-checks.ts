@@ -13,7 +13,10 @@ export function awayProblems({
   knownMachines,
   certificates,
   store,
+  engine,
 }: ClusterFacts): readonly ClusterProblem[] {
+  // During a move, a machine that is not registered here may use the other store.
+  if (engine?.pause !== undefined && engine.pause.cause !== 'other') return []
   const certified = new Set(certificates.map(({ machineId }) => machineId))
   const awaited = new Set(knownMachines.flatMap(({ id, isAwaited }) => (isAwaited ? id : [])))
   const stateOf = new Map(knownMachines.map(({ id, state }) => [id, state]))

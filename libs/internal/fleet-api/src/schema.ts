@@ -676,7 +676,10 @@ export const engineLeader = wireObject({
         key: v.string(),
         version: withOpenApiDescription('The value of the key', v.number()),
         clusterVersion: withOpenApiDescription('The value at which the engines lead', v.number()),
-        cause: withOpenApiDescription('`migration`: kvctl migrate has set it', v.picklist(['migration', 'other'])),
+        cause: withOpenApiDescription(
+          '`migration`: the cluster is moving to this store. `moved`: it has left this store',
+          v.picklist(['migration', 'moved', 'other']),
+        ),
       }),
     ),
   ),

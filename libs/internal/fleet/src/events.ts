@@ -15,7 +15,7 @@ import type { Transfer, Verification } from '@cluster/rollout'
 import { describeStepCause, type RebootEvent, type Step } from '@cluster/rollout'
 import { describeTaskReason, type EngineTask } from '@cluster/scheduler'
 import type { MachineTask } from '@cluster/scheduler/internal'
-import { migrationEngineVersion } from './registry/codec.ts'
+import { pauseCauseOf } from './registry/codec.ts'
 
 /** The audit record of a request that made a change or was denied, or of a grant of secrets. */
 export type AuditEntry = {
@@ -137,7 +137,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       tell('version-file', warn, errorFields(error))
     },
     engineVersionTooNew: (fields: { found: number; ours: number }): void =>
-      fields.found === migrationEngineVersion
+      pauseCauseOf(fields.found) !== 'other'
         ? log.warn('the cluster is moving to another store; no unit is placed or moved until that is finished', {
             hint: 'when all machines use the new store, run "fleetctl cluster migrate --finish". If kvctl began the move, run "kvctl migrate --finish OLD NEW"; swap the two to stay with the old store',
           })

@@ -55,6 +55,7 @@ import { createObservedCluster, type ObservedCluster } from './observed-cluster.
 import { engineVersion } from './registry/cluster-version.ts'
 import { type ClusterView, missingMachines } from './registry/cluster-view.ts'
 import type { AccessRules } from './registry/codec.ts'
+import { pausingEngineVersions } from './registry/codec.ts'
 import { defaultPrefix } from './registry/default-prefix.ts'
 import { createKeyspace } from './registry/keyspace.ts'
 import { createRegistry } from './registry/registry.ts'
@@ -450,6 +451,7 @@ function createApis(
     usageRecorder,
     startDiskProbe: createDiskProbeStarter(options.store, diskProbeEveryMs.status, clock),
     lastSeenAccess: () => lastSeenAccess,
+    hasStoreMoved: () => observed.view()?.engineVersion === pausingEngineVersions.moved,
     trouble: registration.lastError,
   }
   const answer = createApi(apiOptions, workers)

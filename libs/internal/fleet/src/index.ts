@@ -32,6 +32,7 @@ export {
   type FinishMigrationResult,
   finishMigration,
   isMigrating,
+  readPauseCause,
   type StoreMigrationOptions,
   switchStore,
 } from './migration/migrate-store.ts'

@@ -1,4 +1,5 @@
 /** A cluster that moves to another store: no unit stops for it, none runs twice, nothing is lost. */
+import { type Route, routes } from '@cluster/fleet-api'
 import { type Kv, KvError } from '@cluster/kv'
 import { createModelKv, type ModelKv } from '@cluster/testing'
 import {
@@ -110,7 +111,9 @@ it('machine by machine: no unit stops or starts, and what was submitted meanwhil
         options: [{ section: 'Service', name: 'ExecStart', value: '/bin/true' }],
         desiredState: 'launched',
       }
-      await cluster.ask('PUT', '/fleet/v1/units/late.service', body, cluster.machine(1))
+      expect((await cluster.ask('PUT', '/fleet/v1/units/refused.service', body, cluster.machine(1))).status).toBe(409)
+      // fleet 1.0 does not refuse.
+      await cluster.store.put(`${defaultPrefix}/job/late.service/object`, '{}')
     }
     expect(startsAndStops(cluster)).toEqual(before)
   }
@@ -178,12 +181,25 @@ it('an empty store is not copied over an earlier copy', async () => {
   expect((await to.range('/')).entries).toHaveLength(entries + 1)
 })
 
+it('a machine that has not followed refuses every route that can change something, and answers reads', async () => {
+  const { cluster, there } = await start()
+  await during(cluster, switchStore(there))
+  const changing = Object.values<Route>(routes).filter(
+    ({ method, right }) => method !== 'GET' && !['none', 'read'].includes(right),
+  )
+  for (const { method, path } of changing) {
+    const { status, text } = await cluster.ask(method, path.replace('{name}', 'a.service'), {})
+    expect([status, text], `${method} ${path}`).toEqual([409, expect.stringContaining('moved to another store')])
+  }
+  expect((await cluster.ask('GET', '/fleet/v1/engine')).json).toMatchObject({ pause: { cause: 'moved' } })
+})
+
 it('if the last copy fails the engines of the old store go on', async () => {
   const { cluster, to, there } = await start()
   await copyStoreKeys(there)
   const switching = switchStore(there)
   await cluster.clock.advance(1000)
-  expect(await cluster.value('engine/version')).toBe('999')
+  expect(await cluster.value('engine/version')).toBe('998')
   to.setUnavailable(true)
   await expect(during(cluster, switching)).rejects.toMatchObject({ code: 'kv/unavailable' })
   await cluster.put('new.service', sleepServiceText())
@@ -204,6 +220,21 @@ it('a machine that is lost meanwhile is given up by name, and its units move', a
   expect(await finishMigration(there, true)).toEqual({ kind: 'finished', leftBehind: [] })
   await cluster.clock.advance(90_000)
   expect(cluster.runsOn('a.service')).toHaveLength(1)
+})
+
+it('a machine that returns to the old store does not start its unit with AtMostOne=true a second time', async () => {
+  const { cluster, to, there } = await start()
+  await cluster.put('one.service', `${sleepServiceText()}\n[X-Fleet]\nAtMostOne=true\n`)
+  await cluster.clock.advance(10_000)
+  const lost = cluster.machine(cluster.runsOn('one.service')[0] ?? -1)
+  await lost.powerOff()
+  await during(cluster, switchStore(there))
+  for (const machine of cluster.machines) if (machine !== lost) await restartOn(cluster, machine, to)
+  await finishMigration(there, true)
+  await cluster.clock.advance(90_000)
+  await lost.start()
+  await cluster.clock.advance(90_000)
+  expect(cluster.runsOn('one.service')).toHaveLength(1)
 })
 
 it.each([
@@ -229,9 +260,9 @@ it('if the old store is lost in the last copy, the failure says how its engines 
     hint: expect.stringContaining('--finish NEW OLD'),
   })
   cluster.store.setUnavailable(false)
-  expect(await cluster.value('engine/version')).toBe('999')
+  expect(await cluster.value('engine/version')).toBe('998')
   expect(await finishMigration(back, false)).toEqual({ kind: 'finished', leftBehind: [] })
-  expect(await cluster.value('engine/version')).not.toBe('999')
+  expect(await cluster.value('engine/version')).not.toBe('998')
 })
 
 /** A connection that is cut for good at its Nth request: whoever asks then is dead, and cleans up nothing. */

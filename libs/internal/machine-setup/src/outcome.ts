@@ -15,6 +15,7 @@ export type Notice =
   | { readonly kind: 'overlay-needs-ipv4' }
   | { readonly kind: 'etcd-open' }
   | { readonly kind: 'waiting-for-members' }
+  | { readonly kind: 'old-store-not-left'; readonly reasons: readonly string[] }
   | { readonly kind: 'moved-aside'; readonly path: string; readonly to: string }
 
 /** A notice in one line. */
@@ -51,6 +52,11 @@ export const describeNotice = (notice: Notice): string =>
         'This etcd also serves clients without credentials, so whoever reaches it can run units as root on every machine. Start it with --client-cert-auth, or run: etcdctl auth enable',
     )
     .with({ kind: 'waiting-for-members' }, () => 'The members are not ready yet. Waiting for them.')
+    .with(
+      { kind: 'old-store-not-left' },
+      ({ reasons }) =>
+        `The old store still counts this member, and may lose its quorum. Let the other members follow at once. (${reasons.join(': ')})`,
+    )
     .with({ kind: 'moved-aside' }, ({ path, to }) => `${path} was moved to ${to}`)
     .exhaustive()
 
@@ -177,7 +183,7 @@ export const describeOutcome = (outcome: Outcome, successorLine?: string): reado
       '  fleetctl cluster migrate --finish',
       ...(isClassic ? [keepKey] : []),
     ])
-    .with({ kind: 'migration-finished' }, () => ['Units are placed again.'])
+    .with({ kind: 'migration-finished' }, () => ['No move is under way any more. Units are placed as usual.'])
     .with({ kind: 'joined' }, ({ url, address, isMember, isUnchanged, successorOf, needsRestart }) => [
       isUnchanged
         ? 'This machine has a new certificate. Its configuration stays as it is.'

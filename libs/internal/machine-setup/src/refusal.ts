@@ -22,7 +22,7 @@ export type Refusal =
   | { readonly kind: 'has-units' }
   | { readonly kind: 'store-in-etcd' }
   | { readonly kind: 'already-embedded' }
-  | { readonly kind: 'machines-missing'; readonly machines: readonly string[] }
+  | { readonly kind: 'machines-missing'; readonly machines: readonly string[]; readonly hasMoved: boolean }
   | { readonly kind: 'copy-failed'; readonly to: string }
   | { readonly kind: 'store-in-use'; readonly program: 'kvd' | 'fleetd' }
   | { readonly kind: 'agent-token' }
@@ -98,10 +98,16 @@ export function describeRefusal(refusal: Refusal): { readonly message: string; r
     .with({ kind: 'already-embedded' }, () =>
       say('the store is in the members already', 'to move it to an etcd, add --etcd URLS'),
     )
+    .with({ kind: 'machines-missing', hasMoved: true }, () =>
+      say(
+        'the cluster has moved to another store, and this machine has not followed',
+        'paste the line of a token here. Only if every machine of the new store is lost for good, add --force to stay with this one',
+      ),
+    )
     .with({ kind: 'machines-missing' }, ({ machines }) =>
       say(
         `these machines do not use this store yet: ${machines.join(', ')}`,
-        'paste the line of a token there. If they are lost, add --force, and their units move',
+        'paste the line of a token there. If they are switched off for good, add --force, and their units move',
       ),
     )
     .with({ kind: 'already-joined' }, ({ configFile }) =>

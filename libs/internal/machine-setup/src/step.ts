@@ -34,6 +34,8 @@ export type Step =
   | { readonly kind: 'write-etcd-credentials' }
   /** Pauses the engines, and copies the keys into `directory`, or without one into the etcd of the request. */
   | { readonly kind: 'copy-store'; readonly directory?: string }
+  /** Removes this machine's member from the store that it leaves, so that the others keep their quorum. It may fail. */
+  | { readonly kind: 'leave-store'; readonly endpoint: string }
   | { readonly kind: 'resume-engines'; readonly isForced: boolean }
   | { readonly kind: 'write-backup'; readonly directory: string }
   | { readonly kind: 'copy-kvd-data'; readonly directory: string }
@@ -83,8 +85,9 @@ export const describeStep = (step: Step): readonly string[] =>
     ])
     .with({ kind: 'write-etcd-credentials' }, () => ['Keep the credentials for etcd beside the certificates'])
     .with({ kind: 'copy-store' }, ({ directory = 'etcd' }) => [`Pause the engines, and copy the store to ${directory}`])
+    .with({ kind: 'leave-store' }, () => ['Remove this machine from the members of the old store'])
     .with({ kind: 'resume-engines' }, ({ isForced }) => [
-      `Let the engines place units again${isForced ? '' : ', if every machine with units has followed'}`,
+      `Let the engines place units again${isForced ? '' : ', if every machine has followed'}`,
     ])
     .with({ kind: 'write-backup' }, ({ directory }) => [`Write the store of the backup to ${directory}`])
     .with({ kind: 'copy-kvd-data' }, ({ directory }) => [`Copy ${kvdDataDirectory} to ${directory}`])

@@ -25,6 +25,9 @@ const fields = ['ca', 'cert', 'key', 'user'] as const
 /** The directory with a member's credentials for etcd, and with what it has seen there. */
 export const etcdDirectoryIn = (trustDirectory: string): string => join(trustDirectory, 'etcd')
 
+/** The file in which a member records what it has seen in etcd. */
+export const watermarkFileIn = (trustDirectory: string): string => join(etcdDirectoryIn(trustDirectory), 'watermark')
+
 /** The path of one part of the credentials. */
 export const etcdFileIn = (trustDirectory: string, field: keyof EtcdCredentials): string =>
   join(etcdDirectoryIn(trustDirectory), fileNames[field])

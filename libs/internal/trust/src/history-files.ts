@@ -56,5 +56,4 @@ const watermarkSchema = v.object({ generation: v.number(), revision: v.number() 
 /** The generation of an etcd, and the revision of its last lasting change, as a member has seen them. */
 export type Watermark = v.InferOutput<typeof watermarkSchema>
 
-export const openWatermarkFile = (directory: string): RecordFile<Watermark> =>
-  createRecordFile(join(directory, 'watermark'), watermarkSchema)
+export const openWatermarkFile = (path: string): RecordFile<Watermark> => createRecordFile(path, watermarkSchema)

@@ -28,6 +28,7 @@ export {
   etcdLoginOf,
   etcdNamespace,
   readEtcdCredentials,
+  watermarkFileIn,
   writeEtcdCredentials,
 } from './etcd-access.ts'
 export { openExternalStore } from './external-store.ts'

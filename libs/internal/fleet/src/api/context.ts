@@ -108,6 +108,8 @@ export type ApiContext = {
   readonly usageRecorder?: UsageRecorder | undefined
   /** Reads the users and roles from the store. The result is never older than the call. */
   readonly readAccess: () => Promise<AccessRules>
+  /** Whether the cluster has left this machine's store for another one. */
+  readonly hasStoreMoved?: (() => boolean) | undefined
   /** The users and roles when this machine last followed the store; `undefined` if it never has. */
   readonly lastSeenAccess?: (() => AccessRules | undefined) | undefined
   /** Called for each change, and for each request that is denied. */

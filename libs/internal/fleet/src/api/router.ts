@@ -41,7 +41,7 @@ import type { AccessCheck, ApiContext, RouteRequest } from './context.ts'
 import { normalizeFieldCase } from './fold-fields.ts'
 import { routeHandlers } from './handlers.ts'
 import { parseFirstJsonValue } from './read-json.ts'
-import { encodeRouteResponse, errorReply, errorResponse } from './reply.ts'
+import { type ErrorReply, encodeRouteResponse, errorReply, errorResponse } from './reply.ts'
 import { readDaemonFacts } from './scheduling.ts'
 import type { WorkerPool } from './worker-pool.ts'
 import { type Job, type JobResult, workerRoutes } from './worker-protocol.ts'
@@ -171,7 +171,7 @@ async function authorizeAndHandle(options: RouterContext, request: HttpRequest, 
       ? await options.registry.applications.readOwner(name, request.signal)
       : undefined
   const { guard, lastRule } = createGuard(options, { name, caller, application })
-  const denial = guard(needed)
+  const denial = guard(needed) ?? movedStoreRefusal(options, entry.route)
   const result: JobResult =
     denial === undefined
       ? await admitAndRun(options, request, entry, { name, caller, application })
@@ -190,6 +190,12 @@ async function authorizeAndHandle(options: RouterContext, request: HttpRequest, 
     options.audit?.({ user, address, method, path, change, status, rule })
   }
   return response
+}
+
+/** A change in a store that the cluster has left would be confirmed, and then lost. */
+function movedStoreRefusal({ hasStoreMoved }: ApiContext, { method, right }: Route): ErrorReply | undefined {
+  if (method === 'GET' || right === 'read' || hasStoreMoved?.() !== true) return undefined
+  return errorReply(409, 'the cluster has moved to another store, and this machine has not followed: use one that has')
 }
 
 type Subject = Pick<Job, 'name' | 'caller' | 'application'>

@@ -1,7 +1,7 @@
 /**
  * Migrates a cluster to another store while its units keep running. An engine would treat machines that use the other
  * store as lost, and move their units. So both stores get a very high engine version during the switch, which makes
- * every engine, including fleet's own, stop scheduling.
+ * every engine, including fleet's own, stop scheduling. The version in the old store also makes our API refuse changes.
  */
 import { trustStoreKeyPaths } from '@cluster/auth/internal'
 import type { Key, Kv, KvEntry } from '@cluster/kv'
@@ -9,7 +9,7 @@ import { isKeyUnderPrefix } from '@cluster/kv/internal'
 import { type Clock, isClusterError } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
 import { forEachLimited } from '../for-each-limited.ts'
-import { decodeAccessRules, machineRecordCodec, migrationEngineVersion } from '../registry/codec.ts'
+import { decodeAccessRules, machineRecordCodec, pauseCauseOf, pausingEngineVersions } from '../registry/codec.ts'
 import type { Keyspace } from '../registry/keyspace.ts'
 import { planCopy } from './plan-copy.ts'
 
@@ -36,7 +36,8 @@ const migrationFailed = (message: string, hint: string, cause?: unknown): FleetE
 const storeInUse = (message: string, hint: string): FleetError =>
   new FleetError('fleet/store-in-use', message, { hint })
 
-const heldVersion = String(migrationEngineVersion)
+const [heldVersion, movedVersion] = [String(pausingEngineVersions.migration), String(pausingEngineVersions.moved)]
+const isPausing = (version: string | undefined): boolean => version === heldVersion || version === movedVersion
 
 /** Maximum number of copy passes while the source keeps changing. */
 const passesMax = 10
@@ -81,12 +82,12 @@ export async function switchStore(migration: StoreMigrationOptions, signal?: Abo
   await copyStoreKeys(migration, signal)
   const before = await from.get(keyspace.engineVersion, signal)
   try {
-    await from.put(keyspace.engineVersion, heldVersion, { signal })
+    await from.put(keyspace.engineVersion, movedVersion, { signal })
     await engineStandsDown(migration, signal)
     return await copyStoreKeys(migration, signal)
   } catch (error) {
     // If an earlier switch has paused the engines, leave them paused: some daemons may already use the new store.
-    const isReleased = before?.value !== heldVersion && (await release(from, keyspace).catch(() => false))
+    const isReleased = !isPausing(before?.value) && (await release(from, keyspace).catch(() => false))
     if (isReleased) throw error
     const hint = 'try again; to stay with the old store: kvctl migrate --finish NEW OLD'
     throw migrationFailed('the last copy failed, and the engines of the old store still wait', hint, error)
@@ -153,9 +154,8 @@ async function claimTarget(migration: StoreMigrationOptions, signal?: AbortSigna
     throw migrationFailed('the old store has no state of fleet or flannel', hint)
   }
   const mark = await to.get(keyspace.engineVersion, signal)
-  if (mark?.value === heldVersion) return
   const [lost] = parts.flatMap(({ plan }) => plan.lost)
-  if (lost !== undefined) {
+  if (lost !== undefined && !isPausing(mark?.value)) {
     const hint = 'name an empty store, or remove what is not needed there'
     throw storeInUse(`the new store has another value in ${lost}, and not from an earlier copy`, hint)
   }
@@ -221,9 +221,13 @@ function isLasting({ key, ttlSeconds }: KvEntry, keyspace: Keyspace): boolean {
 const isOfMembers = ({ key }: KvEntry, keyspace: Keyspace): boolean =>
   isKeyUnderPrefix(keyspace.certified, key) || keyspace.parse(key).kind === 'large-file'
 
+/** `other` unless a migration has paused the engines of this store. */
+export const readPauseCause = async (kv: Kv, keyspace: Keyspace) =>
+  pauseCauseOf(Number((await kv.get(keyspace.engineVersion))?.value))
+
 /** Whether the engines of this store are paused for a migration. */
 export const isMigrating = async (kv: Kv, keyspace: Keyspace): Promise<boolean> =>
-  (await kv.get(keyspace.engineVersion))?.value === heldVersion
+  (await readPauseCause(kv, keyspace)) !== 'other'
 
 /** Waits until the engine lease has expired. A paused engine may finish its plan, but no longer renews the lease. */
 async function engineStandsDown({ from, keyspace, clock }: StoreMigrationOptions, signal?: AbortSignal): Promise<void> {
@@ -241,7 +245,8 @@ async function engineStandsDown({ from, keyspace, clock }: StoreMigrationOptions
 
 /** Resumes the engines by deleting the version key. The next engine writes its own version. */
 async function release(kv: Kv, keyspace: Keyspace): Promise<true> {
-  await kv.delete(keyspace.engineVersion, { onlyIf: { kind: 'value', value: heldVersion } })
+  for (const value of [heldVersion, movedVersion])
+    await kv.delete(keyspace.engineVersion, { onlyIf: { kind: 'value', value } })
   return true
 }
 

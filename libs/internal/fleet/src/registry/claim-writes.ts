@@ -3,6 +3,7 @@
  * two concurrent attempts at least one sees the other. No machine needs the right to write another machine's key.
  */
 import type { Kv, KvEntry } from '@cluster/kv'
+import { pauseCauseOf } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
@@ -46,10 +47,15 @@ export function createAtMostOneClaimWrites(kv: Kv, keyspace: Keyspace) {
   return {
     release,
     async take(claim: AtMostOneClaim, ttlSeconds: number, signal: AbortSignal): Promise<AtMostOneClaimOutcome> {
-      const before = await kv.range(keyspace.claims(claim.unit), signal)
+      const [before, version] = await Promise.all([
+        kv.range(keyspace.claims(claim.unit), signal),
+        kv.get(keyspace.engineVersion, signal),
+      ])
       const holder = rivalAmong(before.entries, claim)
       if (holder !== undefined) return { kind: 'taken', machine: holder }
       const own = before.entries.find(({ key }) => key === keyspace.claim(claim.unit, claim.machine))
+      // A store that the cluster has left does not have the claims of the machines that have followed.
+      if (own === undefined && pauseCauseOf(Number(version?.value)) === 'moved') return { kind: 'taken' }
       const onlyIf = keyOf(claim).holds(own?.value)
       const written = await keyOf(claim).put(textOf(claim), { onlyIf, ttlSeconds, isLeased: true, signal })
       if (!written.ok) return { kind: 'taken' }

@@ -370,8 +370,15 @@ export const decodeCompletionRecord = (value: string): Decoded<UnitCompletionRec
 /** The version of fleet 1.0's engine, which the lease always has. It is also the cluster version of a new cluster. */
 export const baseEngineVersion = 1
 
-/** Higher than any real engine version, so that all engines pause during a migration to another store. */
-export const migrationEngineVersion = 999
+/**
+ * Higher than any real engine version, so that all engines pause. `migration` marks the store to which a cluster is
+ * moving, and `moved` the store that it has left.
+ */
+export const pausingEngineVersions = { migration: 999, moved: 998 } as const
+
+/** Why an engine version that is too high pauses the engines. */
+export const pauseCauseOf = (version: number): 'migration' | 'moved' | 'other' =>
+  (['migration', 'moved'] as const).find((cause) => pausingEngineVersions[cause] === version) ?? 'other'
 
 /** Encodes the value of `lease/engine-leader`. */
 export const encodeLease = ({ machine, version }: EngineLease): string =>

@@ -8,6 +8,7 @@ import type { Notice } from '../outcome.ts'
 import type { Step } from '../step.ts'
 import { planAdmission } from './admission.ts'
 import { checkKeptOut } from './clones.ts'
+import { leaveStore } from './migrate.ts'
 import { ask, ifManaged, type Plan, type Refused, refuse } from './plan.ts'
 import {
   formerAddresses,
@@ -94,7 +95,12 @@ function planEntry(
     return {
       kind: 'steps',
       notices,
-      steps: [...entry.steps, ...forget, ...(restarts ? ifManaged(machine, { kind: 'restart-fleetd' }) : [])],
+      steps: [
+        ...entry.steps,
+        ...(entry.etcdServers === undefined ? [] : leaveStore(machine)),
+        ...forget,
+        ...(restarts ? ifManaged(machine, { kind: 'restart-fleetd' }) : []),
+      ],
       outcome: {
         kind: 'joined',
         url: token.url,

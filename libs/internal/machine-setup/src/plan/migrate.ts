@@ -2,8 +2,9 @@
  * `migrate`: this machine becomes the first member of its cluster on another store. No unit is placed or moved until the
  * other machines have followed with a token, and `finish-migration` has run.
  */
-import { etcdDirectoryIn } from '@cluster/trust'
+import { etcdDirectoryIn, watermarkFileIn } from '@cluster/trust'
 import type { Facts, Machine, RequestOf } from '../facts.ts'
+import type { Settings } from '../fleet-conf.ts'
 import { filesBesideStore } from '../layout.ts'
 import type { Step } from '../step.ts'
 import { checkEtcd, checkPorts } from './init.ts'
@@ -41,18 +42,16 @@ export function planMigrate({ etcd, address: given }: RequestOf<'migrate'>, fact
   }
   const steps: readonly Step[] = [
     ...(isClassic ? [{ kind: 'found-cluster', machine: id, address, ca: 'new' } as const] : []),
-    ...(etcd === undefined ? intoMembers(machine) : intoEtcd(machine)),
-    { kind: 'write-settings', settings },
+    ...(etcd === undefined ? intoMembers(machine, settings) : intoEtcd(machine, settings)),
     // The others are members of the new store only when they have joined it.
     { kind: 'remove', paths: [filesBesideStore(paths.store, paths.trust).peers] },
-    ...(etcd === undefined ? [{ kind: 'remove', paths: [etcdDirectoryIn(paths.trust)] } as const] : []),
     ...ifManaged(machine, { kind: 'restart-fleetd' }, { kind: 'wait', goal: { kind: 'healthy' } }),
   ]
   const outcome = { kind: 'migrated', isClassic, isStarted: machine.isManaged } as const
   return { kind: 'steps', steps, outcome, confirmation: { kind: 'migrate', etcdServers: etcd?.servers } }
 }
 
-function intoMembers(machine: Machine): readonly Step[] {
+function intoMembers(machine: Machine, settings: Settings): readonly Step[] {
   const { store } = machine.paths
   // The copy gets its name last, so that an interrupted command can be repeated.
   const staged = `${store}.partial`
@@ -63,16 +62,30 @@ function intoMembers(machine: Machine): readonly Step[] {
     ...ifManaged(machine, stopFleetd),
     { kind: 'move-aside', path: store },
     { kind: 'rename', from: staged, to: store },
+    { kind: 'write-settings', settings },
+    { kind: 'remove', paths: [etcdDirectoryIn(machine.paths.trust)] },
   ]
 }
 
-const intoEtcd = (machine: Machine): readonly Step[] => [
-  { kind: 'copy-store' },
-  ...ifManaged(machine, stopFleetd),
-  // The member must not take another etcd for this one after a restore.
-  { kind: 'remove', paths: [etcdDirectoryIn(machine.paths.trust)] },
-  { kind: 'write-etcd-credentials' },
-]
+/** The settings are written while fleetd runs. An interrupted command has then either its old store, or nothing to copy. */
+function intoEtcd(machine: Machine, settings: Settings): readonly Step[] {
+  const isCopied = isMember(machine) && machine.settings['etcd_servers'] === settings['etcd_servers']
+  return [
+    ...(isCopied ? [] : [{ kind: 'copy-store' } as const]),
+    { kind: 'write-etcd-credentials' },
+    { kind: 'write-settings', settings },
+    ...leaveStore(machine),
+    ...ifManaged(machine, stopFleetd),
+    // The member must not take another etcd for this one after a restore.
+    { kind: 'remove', paths: [watermarkFileIn(machine.paths.trust)] },
+  ]
+}
+
+/** The step of a member that goes from its own copy of the store to an etcd. */
+export function leaveStore(machine: Machine): readonly Step[] {
+  const endpoint = machine.settings['store_listen']
+  return keepsStore(machine) && endpoint !== undefined ? ifManaged(machine, { kind: 'leave-store', endpoint }) : []
+}
 
 export function planMigrationEnd({ isForced = false }: RequestOf<'finish-migration'>, { machine }: Facts): Plan {
   if (!isMember(machine)) return refuse({ kind: 'not-a-member' })

@@ -299,7 +299,17 @@ it.each<readonly [string, Case, string]>([
   [
     'migrate back to an etcd',
     [{ ...migrate, etcd }, member, etcdWith('paused-cluster')],
-    'copy-store, stop fleetd.socket fleetd, remove, write-etcd-credentials, write-settings, remove, restart-fleetd, wait healthy',
+    'copy-store, write-etcd-credentials, write-settings, leave-store, stop fleetd.socket fleetd, remove, remove, restart-fleetd, wait healthy',
+  ],
+  [
+    'migrate to an etcd, repeated after the settings were written',
+    [{ ...migrate, etcd }, onEtcd, etcdWith('paused-cluster')],
+    'write-etcd-credentials, write-settings, stop fleetd.socket fleetd, remove, remove, restart-fleetd, wait healthy',
+  ],
+  [
+    'join of a member that follows its cluster to an etcd',
+    [join, member, { ...migrating, ...joinsEtcd }],
+    'obtain-certificate, remove, write-etcd-credentials, write-settings, remove, leave-store, restart-fleetd',
   ],
   [
     'migrate of a classic cluster',

@@ -7,7 +7,7 @@ import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { readTlsFiles } from '@cluster/http'
 import { createV2Api, type V2Members } from '@cluster/kv-client/internal'
 import { restoreStoreDirectory } from '@cluster/kv-server/internal'
-import { assert, systemRandom } from '@cluster/prelude'
+import { assert, describeError, systemRandom } from '@cluster/prelude'
 import { foundCluster, readdressMember, resolveTrustDirectoryPaths, writeEtcdCredentials } from '@cluster/trust'
 import type { Facts } from '../facts.ts'
 import { type Settings, withSettings } from '../fleet-conf.ts'
@@ -87,6 +87,13 @@ async function perform(host: SetupHost, facts: Facts, step: Step): Promise<Learn
     }
     case 'copy-store':
       await (await import('./stores.ts')).copyStore(host, facts, step.directory)
+      return
+    case 'leave-store':
+      await changeMembers(trust, [step.endpoint], async (members) => {
+        const listed = await members.list()
+        const own = listed.find(({ name }) => name === facts.machine.id)
+        if (own !== undefined && listed.length > 1) await members.remove(own.id)
+      }).catch((error: unknown) => host.notify({ kind: 'old-store-not-left', reasons: describeError(error) }))
       return
     case 'resume-engines':
       await (await import('./stores.ts')).resumeEngines(host, facts.machine, step.isForced)

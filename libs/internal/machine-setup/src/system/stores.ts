@@ -3,7 +3,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { defaultSharedPrefixes, trustStoreKeyPaths } from '@cluster/auth/internal'
 import { splitQuoted } from '@cluster/daemon'
-import { createKeyspace, finishMigration, isMigrating, switchStore } from '@cluster/fleet'
+import { createKeyspace, finishMigration, isMigrating, readPauseCause, switchStore } from '@cluster/fleet'
 import { defaultStoreEndpoint } from '@cluster/fleet-api'
 import { ensureDirectory } from '@cluster/fs'
 import { readTlsFiles } from '@cluster/http'
@@ -138,5 +138,7 @@ export async function copyStore(
 export async function resumeEngines({ signal }: SetupHost, machine: Machine, isForced: boolean): Promise<void> {
   await using kv = await connectToOwnStore(machine)
   const result = await finishMigration({ from: kv, to: kv, keyspace: keyspaceOf(machine) }, isForced, signal)
-  if (result.kind === 'waits') throw refusalError({ kind: 'machines-missing', machines: result.missing })
+  if (result.kind === 'finished') return
+  const hasMoved = (await readPauseCause(kv, keyspaceOf(machine))) === 'moved'
+  throw refusalError({ kind: 'machines-missing', machines: result.missing, hasMoved })
 }
