@@ -94,6 +94,36 @@ it('a restart of fleetd and a short outage of the store leave it alone', async (
   expect(machine.systemd.runtimeOf(db)).toEqual(before)
 })
 
+it('a planned restart of fleetd may take as long as the cluster waits for the machine', async () => {
+  await using cluster = await running()
+  const machine = cluster.machine(0)
+  const before = machine.systemd.runtimeOf(db)
+  await machine.stopForRestart()
+  await cluster.clock.advance(18_000)
+  await machine.start()
+  await cluster.clock.advance(60_000)
+  expect(machine.systemd.runtimeOf(db)).toEqual(before)
+})
+
+it('a fleetd that does not return from a planned restart loses the unit without an overlap', async () => {
+  await using cluster = await running()
+  await cluster.machine(0).stopForRestart()
+  expect(await places(cluster, 40_000)).toEqual(['0', '', expect.stringMatching(/^[12]$/)])
+})
+
+it('a restarted fleetd that cannot shorten the deadline does not shorten the claim', async () => {
+  await using cluster = await running()
+  const machine = cluster.machine(0)
+  await machine.stopForRestart()
+  const { open } = machine.systemd
+  const setFencingDeadline = () => Promise.reject(new Error('no space left'))
+  Object.assign(machine.systemd, { open: () => ({ ...open(), setFencingDeadline }) })
+  await machine.start()
+  await cluster.clock.advance(2000)
+  await machine.kill()
+  expect(await places(cluster, 40_000)).toEqual(['0', '', expect.stringMatching(/^[12]$/)])
+})
+
 it('a long outage stops it and what is bound to it; both come back, and other units never notice', async () => {
   await using cluster = await running(only, 1)
   const { systemd } = cluster.machine(0)

@@ -11,6 +11,7 @@ import { allowManyListeners, createTrigger } from '@cluster/prelude'
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 import { type AtMostOneClaim, type AtMostOneClaimOutcome, claimTtlSeconds } from '../registry/claim-writes.ts'
 import type { AgentContext } from './context.ts'
+import { restartTtlSeconds } from './registration.ts'
 
 export type AtMostOneClaims = ReturnType<typeof createAtMostOneClaims>
 
@@ -61,10 +62,27 @@ export function createAtMostOneClaims(context: AgentContext, onChange: () => voi
       kept.claim = claim
     }
     if (!kept.isLoaded) return
+    // Until this write succeeds, the later deadline of a restart may stand, and only `take` keeps the TTL that covers it.
+    const { claim } = kept
+    if (kept.stopAtMs === undefined) kept.claim = undefined
     await units.setFencingDeadline(unit, { stopAtMs, killAtMs: stopAtMs + graceMs })
+    kept.claim = claim
     noteEnd(unit, kept)
     if (kept.stopAtMs === undefined) onChange()
     kept.stopAtMs = stopAtMs
+  }
+
+  /** Lets the unit run through a restart of fleetd. The cluster waits as long for the machine. */
+  async function extendForRestart(unit: string, kept: Kept, signal: AbortSignal): Promise<void> {
+    const { claim, graceMs } = kept
+    const lastsMs = Math.max(restartTtlSeconds * 1000, fencingTimeoutMs)
+    const stopAtMs = clock.monotonicMs() + lastsMs
+    if (
+      claim !== undefined &&
+      kept.isLoaded &&
+      (await registry.renew(claim, claimTtlSeconds(lastsMs, graceMs), signal))
+    )
+      await units.setFencingDeadline(unit, { stopAtMs, killAtMs: stopAtMs + graceMs })
   }
 
   function noteEnd(unit: string, kept: Kept): void {
@@ -122,10 +140,11 @@ export function createAtMostOneClaims(context: AgentContext, onChange: () => voi
       return { kind: kept?.isLoaded === true && isBeforeDeadline(kept) ? 'held' : 'taken' }
     },
     /** Stops renewing `AtMostOne` locks. Those of loaded units stay until expiry, for a restarted fleetd. */
-    async close(signal: AbortSignal): Promise<void> {
+    async close(signal: AbortSignal, { isRestarting }: { readonly isRestarting: boolean }): Promise<void> {
       signal.addEventListener('abort', () => givingUp.abort(), { once: true })
       closing.abort()
       await Promise.all(loops)
+      if (isRestarting) await Promise.all(Array.from(all, ([unit, kept]) => extendForRestart(unit, kept, signal)))
     },
   }
 }

@@ -5,6 +5,7 @@
 import type { Kv, KvEntry } from '@cluster/kv'
 import { pauseCauseOf } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
+import { claimSecondsMax } from './keys.ts'
 import type { Keyspace } from './keyspace.ts'
 
 export type AtMostOneClaim = {
@@ -46,7 +47,8 @@ export function createAtMostOneClaimWrites(kv: Kv, keyspace: Keyspace) {
 
   return {
     release,
-    async take(claim: AtMostOneClaim, ttlSeconds: number, signal: AbortSignal): Promise<AtMostOneClaimOutcome> {
+    /** A key that this machine has already keeps the rest of its TTL, if that is longer. */
+    async take(claim: AtMostOneClaim, ttlSecondsMin: number, signal: AbortSignal): Promise<AtMostOneClaimOutcome> {
       const [before, version] = await Promise.all([
         kv.range(keyspace.claims(claim.unit), signal),
         kv.get(keyspace.engineVersion, signal),
@@ -57,6 +59,7 @@ export function createAtMostOneClaimWrites(kv: Kv, keyspace: Keyspace) {
       // A store that the cluster has left does not have the claims of the machines that have followed.
       if (own === undefined && pauseCauseOf(Number(version?.value)) === 'moved') return { kind: 'taken' }
       const onlyIf = keyOf(claim).holds(own?.value)
+      const ttlSeconds = Math.max(ttlSecondsMin, Math.min(Math.ceil(own?.ttlSeconds ?? 0), claimSecondsMax))
       const written = await keyOf(claim).put(textOf(claim), { onlyIf, ttlSeconds, isLeased: true, signal })
       if (!written.ok) return { kind: 'taken' }
       const { entries } = await kv.range(keyspace.claims(claim.unit), signal)
