@@ -13,6 +13,7 @@ import {
   openExternalStore,
   openWatermarkFile,
   readEtcdCredentials,
+  readRestoredAtMs,
   resolveTrustDirectoryPaths,
   siblingUrl,
   watermarkFileIn,
@@ -41,9 +42,10 @@ export async function openEtcdStore(config: FleetdConfig, options: StoreOptions)
     await Promise.all([etcd.close(), probes.close()])
   })
 
+  const prefix = createKeyspace(etcdKeyPrefix).trust
   const external = await openExternalStore({
     kv: etcd,
-    prefix: createKeyspace(etcdKeyPrefix).trust,
+    prefix,
     machine,
     peerUrl,
     storage: createFileCredentialStorage(resolveTrustDirectoryPaths(trustDir)),
@@ -105,7 +107,7 @@ export async function openEtcdStore(config: FleetdConfig, options: StoreOptions)
     members: {
       list: async () => (await listEtcdMembers()).map((member) => ({ ...member, isExternal: true })),
       gateways: () => external.listMembers(cache).map(({ id }) => id),
-      restoredAtMs: () => external.restoredAtMs(cache),
+      restoredAtMs: () => readRestoredAtMs({ get: async (key) => cache.entryAt(key) }, prefix),
     },
     dump: async () => dumpEntries(await kv.range('/'), clock.nowMs(), log),
     upstream: { endpoints: () => [siblingUrl(peerUrl, 'peer', 'client')], tls },
@@ -140,6 +142,6 @@ async function explainSilence({ trustDir, etcdServers }: FleetdConfig, cause: un
     )
   }
   const message = 'this machine reaches no member of the store, so it cannot tell the state of the cluster'
-  const hint = `see whether etcd runs, and has a valid certificate: etcdctl endpoint health --endpoints ${etcdServers.join()}`
+  const hint = `see whether etcd runs, and has a valid certificate: ETCDCTL_API=3 etcdctl endpoint health --endpoints ${etcdServers.join()}`
   return new FleetError('fleet/silent-store', message, { hint, cause })
 }

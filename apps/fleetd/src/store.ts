@@ -1,6 +1,6 @@
 /** Where the store lives: in this process, in an etcd that this member uses, or at servers of which this is a client. */
 import { dirname, join } from 'node:path'
-import { watchProbeIntervalMs } from '@cluster/fleet'
+import { createKeyspace, watchProbeIntervalMs } from '@cluster/fleet'
 import { defaultCrlFileForCa, readReloadableTlsFiles } from '@cluster/http'
 import { connectEtcd } from '@cluster/kv-client'
 import { splitApiPrefix, withApiPrefix } from '@cluster/kv-client/internal'
@@ -54,6 +54,8 @@ async function connectStore(config: FleetdConfig, options: StoreOptions): Promis
     log,
   })
   onClose('store', () => kv.close())
+  const restoredAtMs = async () =>
+    (await import('@cluster/trust')).readRestoredAtMs(kv, createKeyspace(config.etcdKeyPrefix).trust)
   const listMembers = async () =>
     (await kv.memberStates()).map(({ isUpstream = false, ...member }) => ({
       ...member,
@@ -68,7 +70,11 @@ async function connectStore(config: FleetdConfig, options: StoreOptions): Promis
       isApiNamed: splitApiPrefix(config.etcdServers).api !== undefined,
       connect: async (api) => connectEtcd({ ...access, endpoints: withApiPrefix(api, config.etcdServers) }),
     },
-    members: { list: listMembers, probeDisks: () => writeProbe(kv, config.etcdKeyPrefix) },
+    members: {
+      list: listMembers,
+      restoredAtMs: config.trustDir === '' ? undefined : restoredAtMs,
+      probeDisks: () => writeProbe(kv, config.etcdKeyPrefix),
+    },
     upstream: { endpoints: kv.endpoints, tls, guard },
     failed: new Promise(() => undefined),
   }

@@ -18,7 +18,7 @@ export const silenceTexts: Readonly<Record<NonNullable<FleetStoreMember['silence
 export const quorumRemedies = (isExternal: boolean | undefined): { first: Remedy; lastResort: Remedy } =>
   isExternal
     ? {
-        first: { text: 'to find the cause', command: 'etcdctl endpoint health --cluster' },
+        first: { text: 'to find the cause', command: 'ETCDCTL_API=3 etcdctl endpoint health --cluster' },
         lastResort: {
           text: 'only if they are permanently lost, for an etcd',
           command: 'etcdutl snapshot restore FILE',

@@ -79,7 +79,13 @@ export const storeProblem = renderedBy((found: StoreFinding) => {
     case 'store-restored': {
       const message = `etcd has gone back to an earlier state, as after "etcdutl snapshot restore"; noticed at ${formatUtcMinute(found.atMs)}`
       const remedy = fleetctl('list-units', 'repeat what was applied or revoked since the snapshot; see')
-      return problemText('store', message, remedy, 'units that etcd lacks keep running', 'this is reported for an hour')
+      return problemText(
+        'store',
+        message,
+        remedy,
+        'units that etcd lacks keep running; those that were changed since have returned to their earlier files',
+        'this is reported for an hour',
+      )
     }
     case 'unanswered':
       return problemText('unanswered', `cannot read ${found.subject}: ${found.error}`, readLog())

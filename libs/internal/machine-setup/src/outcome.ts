@@ -49,7 +49,7 @@ export const describeNotice = (notice: Notice): string =>
     .with(
       { kind: 'etcd-open' },
       () =>
-        'This etcd also serves clients without credentials, so whoever reaches it can run units as root on every machine. Start it with --client-cert-auth, or run: etcdctl auth enable',
+        'This etcd also serves clients without credentials, so whoever reaches it can run units as root on every machine. Start it with --client-cert-auth, or run: ETCDCTL_API=3 etcdctl auth enable',
     )
     .with({ kind: 'waiting-for-members' }, () => 'The members are not ready yet. Waiting for them.')
     .with(

@@ -83,7 +83,7 @@ export function describeRefusal(refusal: Refusal): { readonly message: string; r
     .with({ kind: 'etcd-in-use' }, () =>
       say(
         `this etcd has a cluster already, below ${etcdNamespace}/`,
-        `to join that, paste the line of one of its tokens. If it is gone for good: etcdctl del --prefix ${etcdNamespace}/`,
+        `to join that, paste the line of one of its tokens. If it is gone for good: ETCDCTL_API=3 etcdctl del --prefix ${etcdNamespace}/`,
       ),
     )
     .with({ kind: 'has-units' }, () =>

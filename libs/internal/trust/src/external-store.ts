@@ -4,6 +4,7 @@
  * using the store when it is revoked. See docs/decisions/061-members-on-etcd.md.
  */
 import { randomBytes } from 'node:crypto'
+import { trustStoreKeyPaths } from '@cluster/auth/internal'
 import { type Key, type Kv, type KvEntry, KvError, type KvEvent } from '@cluster/kv'
 import { computeKeyIdentifier } from '@cluster/pki/internal'
 import { type Clock, coalesceCalls, createTrigger, type Logger, type Random } from '@cluster/prelude'
@@ -43,6 +44,12 @@ const watermarkKey = '/_watermark'
 const watermarkDelayMs = 500
 /** `status` reports for this long that the store has gone back. */
 const noticeSeconds = 3600
+
+/** When a member has last found that the store has gone back, if that was within the hour and the store answers. */
+export async function readRestoredAtMs(kv: Pick<Kv, 'get'>, prefix: Key): Promise<number | undefined> {
+  const entry = await kv.get(trustStoreKeyPaths(prefix).restored, AbortSignal.timeout(1500)).catch(() => undefined)
+  return Number(entry?.value) || undefined
+}
 
 export async function openExternalStore(options: ExternalStoreOptions) {
   const { kv, machine, peerUrl, file, clock, random, log } = options
@@ -141,8 +148,6 @@ export async function openExternalStore(options: ExternalStoreOptions) {
     generation: () => history && generationOf(history),
     /** An ID that each generation changes. */
     branch: (): string => history?.branch ?? '',
-    /** When a member has last found that the store has gone back, if that was within the hour. */
-    restoredAtMs: (cache: Cache): number | undefined => Number(cache.entryAt(tables.keys.restored)?.value) || undefined,
     /** This member and the others, as last read. */
     listMembers,
     /** Keeps the watermark and this member's record, until the signal fires. */

@@ -31,7 +31,7 @@ export {
   watermarkFileIn,
   writeEtcdCredentials,
 } from './etcd-access.ts'
-export { openExternalStore } from './external-store.ts'
+export { openExternalStore, readRestoredAtMs } from './external-store.ts'
 export { readConflicts } from './history-conflicts.ts'
 export { createHistoryTransport, historyPath } from './history-exchange.ts'
 export { openMemberHistoryFiles, openSeenHistoryFile, openWatermarkFile } from './history-files.ts'

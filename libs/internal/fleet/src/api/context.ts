@@ -64,7 +64,7 @@ export type StoreMembers = {
   /** Makes a write that changes nothing but must be flushed. Resolves to whether it was committed, and never rejects. */
   readonly probeDisks?: (() => Promise<boolean>) | undefined
   /** When the store was last found to have gone back, in milliseconds since the Unix epoch, while that is news. */
-  readonly restoredAtMs?: (() => number | undefined) | undefined
+  readonly restoredAtMs?: (() => Promise<number | undefined>) | undefined
   /**
    * Removes a member for good. Rejects if the rest would have no quorum, unless `isForced` is set. Absent unless this
    * fleetd is one of the members.

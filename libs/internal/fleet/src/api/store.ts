@@ -17,7 +17,11 @@ export const getStoreStatus: RouteHandler<'store'> = async (context) => {
 /** `undefined` if the store is embedded without peers. */
 export async function readStoreMembership(context: Pick<ApiContext, 'store' | 'storeConflicts'>) {
   const { store, storeConflicts } = context
-  const [listed, found = []] = await Promise.all([store?.list().catch(explainIsolation), storeConflicts?.()])
+  const [listed, found = [], restoredAtMs] = await Promise.all([
+    store?.list().catch(explainIsolation),
+    storeConflicts?.(),
+    store?.restoredAtMs?.(),
+  ])
   if (listed === undefined) return undefined
   const members = listed.map(({ isExternal, ...member }) => withConflicts(member, found))
   const conflicts = found.length === 0 ? undefined : found
@@ -29,7 +33,7 @@ export async function readStoreMembership(context: Pick<ApiContext, 'store' | 's
     observer,
     conflicts,
     localProblem: store?.localProblem?.(),
-    restoredAtMs: store?.restoredAtMs?.(),
+    restoredAtMs,
   }
 }
 
@@ -61,7 +65,10 @@ export async function removeMember(
   const { store, clock } = context
   if (store === undefined) return noMembersReply(404)
   if (store.remove === undefined)
-    return errorReply(409, `fleetd is no member of this store. If that is an etcd: etcdctl member remove ${id}`)
+    return errorReply(
+      409,
+      `fleetd is no member of this store. If that is an etcd: ETCDCTL_API=3 etcdctl member remove ${id}`,
+    )
   const members = await listProbedMembers(store, clock)
   const leaving = members.find((member) => member.id === id)
   if (leaving === undefined) return errorReply(404, `the store has no member ${id}`)

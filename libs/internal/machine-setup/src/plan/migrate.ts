@@ -8,7 +8,7 @@ import type { Settings } from '../fleet-conf.ts'
 import { filesBesideStore } from '../layout.ts'
 import type { Step } from '../step.ts'
 import { checkEtcd, checkPorts } from './init.ts'
-import { ask, ifManaged, type Plan, refuse, stopFleetd } from './plan.ts'
+import { ask, ifManaged, type Plan, refuse } from './plan.ts'
 import {
   baseSettings,
   hasJoined,
@@ -46,6 +46,7 @@ export function planMigrate({ etcd, address: given }: RequestOf<'migrate'>, fact
     // The others are members of the new store only when they have joined it.
     { kind: 'remove', paths: [filesBesideStore(paths.store, paths.trust).peers] },
     ...ifManaged(machine, { kind: 'restart-fleetd' }, { kind: 'wait', goal: { kind: 'healthy' } }),
+    ...(etcd === undefined ? [{ kind: 'remove', paths: [etcdDirectoryIn(paths.trust)] } as const] : []),
   ]
   const outcome = { kind: 'migrated', isClassic, isStarted: machine.isManaged } as const
   return { kind: 'steps', steps, outcome, confirmation: { kind: 'migrate', etcdServers: etcd?.servers } }
@@ -59,15 +60,13 @@ function intoMembers(machine: Machine, settings: Settings): readonly Step[] {
   return [
     { kind: 'remove', paths: [staged, request, refusal] },
     { kind: 'copy-store', directory: staged },
-    ...ifManaged(machine, stopFleetd),
     { kind: 'move-aside', path: store },
     { kind: 'rename', from: staged, to: store },
     { kind: 'write-settings', settings },
-    { kind: 'remove', paths: [etcdDirectoryIn(machine.paths.trust)] },
   ]
 }
 
-/** The settings are written while fleetd runs. An interrupted command has then either its old store, or nothing to copy. */
+/** fleetd runs until the restart, so an interrupted command has either its old store, or nothing to copy. */
 function intoEtcd(machine: Machine, settings: Settings): readonly Step[] {
   const isCopied = isMember(machine) && machine.settings['etcd_servers'] === settings['etcd_servers']
   return [
@@ -75,7 +74,6 @@ function intoEtcd(machine: Machine, settings: Settings): readonly Step[] {
     { kind: 'write-etcd-credentials' },
     { kind: 'write-settings', settings },
     ...leaveStore(machine),
-    ...ifManaged(machine, stopFleetd),
     // The member must not take another etcd for this one after a restore.
     { kind: 'remove', paths: [watermarkFileIn(machine.paths.trust)] },
   ]

@@ -299,12 +299,12 @@ it.each<readonly [string, Case, string]>([
   [
     'migrate back to an etcd',
     [{ ...migrate, etcd }, member, etcdWith('paused-cluster')],
-    'copy-store, write-etcd-credentials, write-settings, leave-store, stop fleetd.socket fleetd, remove, remove, restart-fleetd, wait healthy',
+    'copy-store, write-etcd-credentials, write-settings, leave-store, remove, remove, restart-fleetd, wait healthy',
   ],
   [
     'migrate to an etcd, repeated after the settings were written',
     [{ ...migrate, etcd }, onEtcd, etcdWith('paused-cluster')],
-    'write-etcd-credentials, write-settings, stop fleetd.socket fleetd, remove, remove, restart-fleetd, wait healthy',
+    'write-etcd-credentials, write-settings, remove, remove, restart-fleetd, wait healthy',
   ],
   [
     'join of a member that follows its cluster to an etcd',
@@ -314,7 +314,7 @@ it.each<readonly [string, Case, string]>([
   [
     'migrate of a classic cluster',
     [migrate, classic],
-    'found-cluster, remove, copy-store, stop fleetd.socket fleetd, move-aside, rename, write-settings, remove, remove, restart-fleetd, wait healthy',
+    'found-cluster, remove, copy-store, move-aside, rename, write-settings, remove, restart-fleetd, wait healthy, remove',
   ],
   [
     'readdress of a member on etcd',
