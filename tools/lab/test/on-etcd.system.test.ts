@@ -328,7 +328,7 @@ describe.skipIf(etcdSkipReason())('members on etcd', { timeout: 240_000 }, () =>
     },
   )
 
-  it('a user who may write only below /cluster/ is enough', async () => {
+  it('a user of limited rights is enough for a cluster, and a move names the right that it lacks', async () => {
     await using guarded = await startEtcd3({ count: 1 })
     for (const line of [
       'user add root:top',
@@ -336,10 +336,20 @@ describe.skipIf(etcdSkipReason())('members on etcd', { timeout: 240_000 }, () =>
       'user add fleet:word',
       'role add fleet',
       'role grant-permission --prefix fleet readwrite /cluster/',
+      'role grant-permission --prefix fleet readwrite /_coreos.com/',
       'user grant-role fleet fleet',
       'auth enable',
     ])
       await promisify(execFile)('etcdctl', [`--endpoints=${guarded.urls[0]}`, ...line.split(' ')])
+    // Several addresses, so that the calls that are cut off by the failure could fail over.
+    const [classic, urls] = [
+      machineIn(folder, 11),
+      [guarded.urls[0], guarded.urls[0]?.replace('127.0.0.1', 'localhost')],
+    ]
+    writeFileSync(classic.config, `etcd_servers = "${urls.join()}"\netcd_username = "fleet"\netcd_password = "word"\n`)
+    const migrate = `cluster migrate --yes --port ${await threeFreePorts()} ${classic.machineId.join(' ')} 127.0.0.1`
+    expect((await classic.fleetctl(migrate.split(' '))).stderr).toMatch(/\S+ cannot be read in the old store/)
+
     const member = machineIn(folder, 10)
     const init = `cluster init 127.0.0.1 --port ${await threeFreePorts()} ${member.machineId.join(' ')} --etcd ${guarded.urls[0]} --etcd-user fleet`
     expect((await member.fleetctl(init.split(' '), 'wrong\n')).stderr).toContain('etcd cannot be used')

@@ -94,7 +94,7 @@ export function describeConfirmation(confirmation: Confirmation): {
         'Revocations since the backup are undone, and so are changes of users, passwords, secrets and the backup key. Repeat them.',
       ],
       effects: [
-        `Restores the cluster as of ${formatUtcMinute(createdAtMs)}, and revokes its former members.`,
+        `Restores the cluster as of ${formatUtcMinute(createdAtMs)}, with its store on this machine, and revokes its former members.`,
         ...(replacesStore ? ['The present store is moved aside. Units that the backup does not have stop.'] : []),
       ],
       question: 'Restore?',

@@ -5,7 +5,7 @@
 
 import { etcdMethods, isEtcdError } from '@cluster/etcd-api'
 import { createGrpcClient, type GrpcClient, GrpcError, type Metadata, type Method } from '@cluster/grpc'
-import { abortedError } from '@cluster/kv/internal'
+import { abortedError, closedError } from '@cluster/kv/internal'
 import { createHandle, getOrCreate, isClusterError } from '@cluster/prelude'
 import type { EtcdClientState } from '../connect-options.ts'
 import { type Endpoint, resolveEndpoint } from '../endpoints.ts'
@@ -34,6 +34,7 @@ export type ClusterClient = ReturnType<typeof createClusterClient>
 export function createClusterClient(context: EtcdClientState) {
   const { endpoints, username, password, requestTimeoutMs, clock, random, log } = context
   const clients = new Map<Endpoint, GrpcClient>()
+  let isClosed = false
   let token: Promise<string | undefined> | undefined
 
   const grpcOptions = {
@@ -43,8 +44,11 @@ export function createClusterClient(context: EtcdClientState) {
     keepAliveTimeoutMs: requestTimeoutMs,
     messageSizeBytesMax: responseSizeBytesMax,
   }
-  const clientOf = (endpoint: Endpoint) =>
-    getOrCreate(clients, endpoint, () => createGrpcClient({ ...grpcOptions, ...resolveEndpoint(endpoint) }))
+  const clientOf = (endpoint: Endpoint): GrpcClient => {
+    // A call that `close` has cut off would fail over, and its new connection would keep the process alive.
+    if (isClosed) throw closedError()
+    return getOrCreate(clients, endpoint, () => createGrpcClient({ ...grpcOptions, ...resolveEndpoint(endpoint) }))
+  }
 
   /** Returns an auth token; `undefined` if authentication is disabled. */
   const logIn = async (client: GrpcClient, name: string): Promise<string | undefined> => {
@@ -71,6 +75,7 @@ export function createClusterClient(context: EtcdClientState) {
       token = undefined
     },
     ...createHandle(async () => {
+      isClosed = true
       await Promise.all([...clients.values()].map((client) => client.close()))
     }),
 

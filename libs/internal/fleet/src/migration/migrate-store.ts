@@ -181,7 +181,11 @@ async function isSameStore(
 async function compare({ from, to, keyspace, prefixes, keepsMembers }: StoreMigrationOptions, signal?: AbortSignal) {
   const ofMembers = keepsMembers ? [keyspace.trust, trustStoreKeyPaths(keyspace.trust).authority, '/'] : []
   const read = async (store: Kv, prefix: Key): Promise<readonly KvEntry[]> => {
-    const { entries } = await store.range(prefix, signal)
+    const { entries } = await store.range(prefix, signal).catch((error: unknown) => {
+      if (!isClusterError(error, 'kv/refused')) throw error
+      const message = `${prefix} cannot be read in the ${store === from ? 'old' : 'new'} store`
+      throw migrationFailed(message, 'give the user the right to it', error)
+    })
     // A listing of the v3 API also has the keys that one of the v2 API hides.
     if (prefix === '/') return entries.filter(({ key }) => !key.includes('/_') && !key.startsWith(keyspace.prefix))
     const isOwn = prefix === keyspace.prefix || prefix === keyspace.data
