@@ -103,6 +103,7 @@ export const systemSuites = [
     'doctor',
     'documented-settings',
     'false-claims',
+    'fencing',
     'forged-backup',
     'getting-started',
     'health',
@@ -235,6 +236,8 @@ export const systemSuites = [
   { name: 'on-etcd', needs: ['etcd35'], files: systemFiles('tools/lab', 'on-etcd') },
   onEtcd({ name: 'stolen-agent', needs: [], files: ['tools/lab/test/stolen-agent.test.ts'] }),
   onEtcd(installed('deploying', 'shop')),
+  onEtcd(installed('fencing')),
+  onEtcd(installed('false-claims')),
   { ...installed('moving-to-etcd'), needs: ['package', 'rootfs-containers', 'etcd35'] },
   {
     // Some of these tests give a command only one second.

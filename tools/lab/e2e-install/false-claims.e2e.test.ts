@@ -48,6 +48,25 @@ it('a name has the address of the certificate and the port of the unit, whatever
   expect(await thiefInWeb()).toMatchObject({ addresses: ['172.30.0.12'], ports: [{ name: 'http', port: 8080 }] })
 })
 
+it.each([
+  'set /_coreos.com/fleet/job/web.service/target-state inactive',
+  'set /_coreos.com/fleet/lease/engine-leader thief',
+  'set /_coreos.com/fleet/machines/other/object {}',
+  'rm --recursive /_coreos.com/fleet/job',
+  'ls --recursive /_coreos.com/fleet-authority',
+  'get /_coreos.com/fleet-data/secret-key',
+])('the store refuses the thief "%s"', async (command) => {
+  expect(await cluster.sh(agent, `! ${kvctl} ${command} 2>&1`)).toContain('110')
+})
+
+it('the thief finds no key on the agent but its own', async () => {
+  const found = await cluster.sh(
+    agent,
+    "grep -rl 'PRIVATE KEY' /etc/fleet /var/lib/fleet /run/fleet /run/cluster -D skip",
+  )
+  expect(found.trim()).toBe(`${trust}/machine.key`)
+})
+
 it('an agent that claims the label of examples/edge does not enter its name', async () => {
   expect((await instancesOf('edge')).map(({ label }) => label)).toEqual(['node1'])
 })

@@ -1,0 +1,113 @@
+/**
+ * Units with `AtMostOne=true` on the package: three members and an agent. Each run appends its invocation and the time to
+ * a file that survives a power cut. The machines share one clock, so those files show any overlap.
+ */
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { until } from '../src/until.ts'
+import { type GuideLab, openPackagedCluster } from './guide.ts'
+
+let cluster: GuideLab
+const machines = ['m1', 'm2', 'm3', 'm4']
+const hostNameOf = (machine: string): string => machine.replace('m', 'node')
+
+const witness = `trap '' TERM; while :; do echo "$INVOCATION_ID $(date +%s%3N)" >> /home/$1.runs; sleep 0.1; done`
+
+async function start(name: string, ...settings: readonly string[]): Promise<void> {
+  const text = ['[Service]', `ExecStart=/bin/sh /home/witness ${name}`, ...settings, '[X-Fleet]', 'AtMostOne=true']
+  await cluster.sh('m1', `echo '${text.join('\n')}' > ${name}.service; fleetctl start ${name}.service`)
+}
+
+type Run = { readonly machine: string; readonly fromMs: number; readonly toMs: number }
+
+/** The runs of a unit, oldest first. */
+async function readRuns(name: string, where: readonly string[] = machines): Promise<readonly Run[]> {
+  const runs = new Map<string, Run>()
+  for (const machine of where) {
+    const text = await cluster.sh(machine, `cat /home/${name}.runs 2> /dev/null || :`)
+    for (const [, id = '', time] of text.matchAll(/^(\w+) (\d+)$/gm))
+      runs.set(id, { machine, fromMs: runs.get(id)?.fromMs ?? Number(time), toMs: Number(time) })
+  }
+  return [...runs.values()].sort((one, other) => one.fromMs - other.fromMs)
+}
+
+/** Waits until a run on one of these machines has written since this call. */
+function untilRunning(name: string, where: readonly string[]): Promise<unknown> {
+  const sinceMs = Date.now()
+  return until(() => readRuns(name, where), {
+    what: `a run of ${name} on ${where.join(' or ')}`,
+    timeoutMs: 90_000,
+    everyMs: 500,
+    is: (runs) => runs.some(({ toMs }) => toMs > sinceMs),
+  })
+}
+
+async function expectNoOverlap(name: string): Promise<void> {
+  const runs = await readRuns(name)
+  expect(runs.filter(({ fromMs }, at) => fromMs <= (runs[at - 1]?.toMs ?? 0))).toEqual([])
+}
+
+const untilStatus = (pattern: RegExp) =>
+  until(() => cluster.sh('m1', 'fleetctl status 2>&1 || :'), {
+    what: `a status with ${pattern}`,
+    timeoutMs: 90_000,
+    everyMs: 1000,
+    is: (text) => pattern.test(text),
+  })
+
+async function placeOn(machine: string): Promise<void> {
+  await untilStatus(/4 machines/)
+  if ((await readRuns('ledger')).at(-1)?.machine !== machine)
+    await cluster.sh('m1', `fleetctl move --yes ledger ${hostNameOf(machine)}`)
+  await untilRunning('ledger', [machine])
+}
+
+beforeAll(async () => {
+  cluster = await openPackagedCluster({ members: 3, agents: 1 })
+  for (const machine of machines) await cluster.sh(machine, `cat > /home/witness <<'END'\n${witness}\nEND`)
+  await start('ledger', 'Restart=always', 'TimeoutStopSec=2')
+})
+afterAll(() => cluster?.[Symbol.asyncDispose]())
+
+type Act = (machine: string) => Promise<unknown>
+const typing =
+  (script: string): Act =>
+  (machine) =>
+    cluster.sh(machine, script)
+
+it.each<[what: string, machine: string, begin: Act, end: Act]>([
+  ['an agent is cut off', 'm4', (machine) => cluster.lab.cut(machine), (machine) => cluster.lab.restore(machine)],
+  ['a member is cut off', 'm2', (machine) => cluster.lab.cut(machine), (machine) => cluster.lab.restore(machine)],
+  [
+    'the fleetd of a member hangs',
+    'm3',
+    typing('systemctl kill -s STOP fleetd'),
+    typing('systemctl kill -s KILL fleetd'),
+  ],
+  ['the fleetd of an agent is stopped', 'm4', typing('systemctl stop fleetd'), typing('systemctl start fleetd')],
+  ['a member loses its power', 'm2', (machine) => cluster.lab.kill(machine), (machine) => cluster.lab.boot(machine)],
+])('when %s, the unit ends there before another machine starts it', async (_, machine, begin, end) => {
+  await placeOn(machine)
+  await begin(machine)
+  await untilRunning(
+    'ledger',
+    machines.filter((other) => other !== machine),
+  ).finally(() => end(machine))
+  await expectNoOverlap('ledger')
+})
+
+it.each(['m3', 'm4'])(
+  'a restart of fleetd on %s that takes longer than agent_ttl leaves the unit alone',
+  async (machine) => {
+    await placeOn(machine)
+    const { length } = await readRuns('ledger')
+    await cluster.sh(
+      machine,
+      `mkdir -p /run/systemd/system/fleetd.service.d; cd /run/systemd/system/fleetd.service.d
+    printf '[Service]\\nExecStartPre=/bin/sleep 8\\n' > slow.conf; systemctl daemon-reload
+    systemctl restart fleetd; rm slow.conf; systemctl daemon-reload`,
+    )
+    await untilStatus(/4 machines.*is well/s)
+    await untilRunning('ledger', [machine])
+    expect(await readRuns('ledger')).toHaveLength(length)
+  },
+)
