@@ -363,8 +363,18 @@ describe.skipIf(etcdSkipReason())('members on etcd', { timeout: 240_000 }, () =>
   })
 
   it('a revoked member leaves the cluster, although etcd would still serve it', async () => {
-    await succeed(first, `machine revoke --yes ${idOf(2)}`)
+    const { exit, stderr } = await first.fleetctl(['machine', 'revoke', '--yes', idOf(2)])
+    expect([exit, stderr]).toEqual([0, expect.stringContaining('It can also write to etcd')])
     await expect.poll(second.log, patiently).toContain('this member has been revoked')
     await Promise.all([first, agent].map(({ lists }) => lists(2)))
+  })
+
+  it('a machine that cannot use etcd does not become a member', async () => {
+    // The first member keeps its connections, and sends this CA to the new one.
+    writeFileSync(join(first.home, 'trust/etcd/ca.crt'), first.certificate())
+    const late = machineIn(folder, 12)
+    const line = `cluster join --store --port ${await threeFreePorts()} ${late.machineId.join(' ')}`
+    const { stderr } = await late.fleetctl(line.split(' '), await tokenOf(first, '--store'))
+    expect([stderr, existsSync(late.config)]).toEqual([expect.stringContaining('etcd cannot be used'), false])
   })
 })

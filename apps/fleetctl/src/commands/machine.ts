@@ -91,6 +91,9 @@ async function revokeAndReport(
       context,
       `A member has the keys of the CA, of backups and of secrets. If the disk of ${namesOf(members)} may be in other hands${keep === 'identity' ? ', then after its successor has joined' : ''}:`,
       '  fleetctl cluster rotate-ca; fleetctl backup key --new > backup.key',
+      ...((await context.fleet.store(context.signal).catch(() => undefined))?.isExternal
+        ? ['It can also write to etcd. Give the other members new credentials, and make etcd refuse the old ones.']
+        : []),
     )
   printStderr(context, ...exposed)
   return exitCodes.done

@@ -181,7 +181,7 @@ export const describeOutcome = (outcome: Outcome, successorLine?: string): reado
         ? 'Paste a line of "fleetctl token create" on each of the rest. Then, here:'
         : 'Agents follow by themselves. Then, here:',
       '  fleetctl cluster migrate --finish',
-      ...(isClassic ? [keepKey] : []),
+      ...(isClassic ? ['Afterwards, revoke the credentials that the machines have for the old store.', keepKey] : []),
     ])
     .with({ kind: 'migration-finished' }, () => ['No move is under way any more. Units are placed as usual.'])
     .with({ kind: 'joined' }, ({ url, address, isMember, isUnchanged, successorOf, needsRestart }) => [

@@ -82,6 +82,8 @@ async function perform(host: SetupHost, facts: Facts, step: Step): Promise<Learn
       const { etcd, admission } = facts
       const credentials = etcd?.ok ? etcd.value.credentials : admission?.kind === 'granted' && admission.etcdCredentials
       assert(typeof credentials === 'object', 'the operator or a member has given the credentials')
+      if (admission?.kind === 'granted')
+        await (await import('./stores.ts')).requireEtcd(host, admission.etcdServers ?? [], credentials)
       await writeEtcdCredentials(trust, credentials)
       return
     }

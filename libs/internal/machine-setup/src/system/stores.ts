@@ -23,7 +23,7 @@ import {
 import type { Answers, EtcdRequest, Facts, Machine } from '../facts.ts'
 import type { SetupHost } from '../host.ts'
 import { etcdServersOf, hasJoined } from '../plan/settings.ts'
-import { refusalError } from '../refusal.ts'
+import { refusalAfterGrantError, refusalError } from '../refusal.ts'
 
 const requestTimeoutMs = 15_000
 /** A store that the cluster has just left still has the registrations of its machines, for up to this long. */
@@ -88,6 +88,18 @@ export async function observeEtcd(host: SetupHost, machine: Machine, request: Et
     if (!isKvError(error)) throw error
     return err({ kind: 'etcd-unusable', reasons: describeError(error) })
   }
+}
+
+/** @throws `machine-setup/refused` unless this machine can use the etcd that a member has named */
+export async function requireEtcd(
+  { signal }: SetupHost,
+  servers: readonly string[],
+  credentials: EtcdCredentials,
+): Promise<void> {
+  await using etcd = connectToEtcd(servers, credentials)
+  await etcd.get('/any', signal).catch((error: unknown) => {
+    throw isKvError(error) ? refusalAfterGrantError({ kind: 'etcd-unusable', reasons: describeError(error) }) : error
+  })
 }
 
 /**
