@@ -83,7 +83,7 @@ export const storeProblem = renderedBy((found: StoreFinding) => {
         'store',
         message,
         remedy,
-        'units that etcd lacks keep running; those that were changed since have returned to their earlier files',
+        'units that were added or changed since keep running',
         'this is reported for an hour',
       )
     }

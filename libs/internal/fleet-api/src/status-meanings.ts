@@ -72,6 +72,7 @@ export const reasonMeanings: Readonly<Record<UnitFailureKind, ReasonMeaning>> = 
   'data-in-use': delay,
   fetching: hold,
   'secret-withheld': hold,
+  'store-restored': hold,
   paused: hold,
   secret: failure,
   files: failure,

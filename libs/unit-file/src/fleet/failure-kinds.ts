@@ -55,6 +55,7 @@ export const unitFailureKinds = [
   'data-in-use',
   'fetching',
   'secret-withheld',
+  'store-restored',
   'paused',
   // The agent could not fetch or load what the unit needs.
   'secret',

@@ -18,7 +18,7 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 import type { StoreIdentity } from '../registry/store-replacement.ts'
 import { affectsMachine } from './change-filter.ts'
 import type { AtMostOneClaims } from './claims.ts'
-import { createDataLossGuard } from './data-loss-guard.ts'
+import { createDataLossGuard, revertedRunReason } from './data-loss-guard.ts'
 import { createDataWriterTracker } from './data-writers.ts'
 import { planDuplicateUnloads } from './duplicates.ts'
 import { hasRunToCompletion } from './ended-runs.ts'
@@ -161,7 +161,9 @@ export function createAgent(options: AgentOptions) {
     logRefused(target)
     const isAwaitingRequirement = await resumeStoppedUnits({ ...options, managed }, runtimes, view)
     const actionable = target.units.filter(({ name }) => isActionable(view, name))
-    const { changes, fetching } = await updates.observe(actionable, runtimes, view)
+    const reverted = dataLossGuard.revertedRuns(view, runtimes)
+    const { changes, fetching: unfetched } = await updates.observe(actionable, runtimes, view)
+    const fetching = new Set([...unfetched, ...reverted.keys()])
     const wanted = actionable.map((unit) => withEndedRun(unit, view, changes.get(unit.name)))
     const current = currentUnitsFromSystemd(runtimes, managed.get).filter(({ name }) => isActionable(view, name))
     const tasks = planMachine({ units: wanted, isCertain: target.isCertain }, current, policy)
@@ -220,8 +222,9 @@ export function createAgent(options: AgentOptions) {
     /** What the agent knows about each unit beyond systemd's state. Includes units that it could not load. */
     summaries(): ReadonlyMap<string, UnitSummary> {
       const stored = observed.view()?.units
-      const fetches = updates.fetchReports()
-      const { updatedRuns, stops } = checkpointer.record()
+      const { updatedRuns, stops, reverted } = checkpointer.record()
+      const fetches = new Map(updates.fetchReports())
+      for (const [unit, hash] of Object.entries(reverted)) fetches.set(unit, { hash, reason: revertedRunReason })
       const known = managed.entries().flatMap(([name, unit]) => (isLoadedOrLoadFailed(unit) ? [name] : []))
       const summaryOf = (name: string): UnitSummary => ({
         ...summarizeUnit(managed.get(name), stored?.get(name)?.hash),

@@ -64,6 +64,8 @@ const checkpointSchema = v.object({
   ),
   /** Units kept running after the store lost its data: `unknown` until they are submitted again, then `known`. */
   kept: byUnit,
+  /** Units that keep their run after the store went back, each with the hash that the store has for it. */
+  reverted: v.optional(byUnit, {}),
   /** The result of each unit's health check, and the invocation that it is about. */
   health: v.record(
     v.string(),
@@ -120,6 +122,7 @@ export async function openCheckpointer(store: CheckpointStorage, here: MachineAn
     orders: {},
     runGuards: {},
     kept: {},
+    reverted: {},
     health: {},
   }
   try {
