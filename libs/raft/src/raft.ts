@@ -67,6 +67,8 @@ export type RaftStatus = {
   readonly configuration: Configuration
   /** The number of messages that were dropped because they were addressed to another member, or had term 0. */
   readonly misdirected: number
+  /** The index of a committed entry that differs from the leader's. The member then takes no entries and no snapshot. */
+  readonly divergedAt?: number | undefined
   /** The leader's replication progress for each other member; empty on other members. */
   readonly peers: readonly {
     readonly member: MemberId
@@ -98,6 +100,7 @@ export class Raft {
   /** The pause that the leader has announced, if its latest message was a heartbeat with one. */
   #pauseTicks: number | undefined
   #misdirected = 0
+  #divergedAt: number | undefined
   /** Local reads that were forwarded to the leader and await its answer. */
   readonly #forwardedReads = new ReadQueue()
   #nextRead: number
@@ -554,6 +557,10 @@ export class Raft {
   /** Handles AppendEntries on a follower (docs/rules/raft.md §3.5, §3.6). */
   #handleAppendEntries({ from, previousIndex, previousTerm, entries, commit }: AppendEntries): void {
     const log = this.#log
+    if (previousIndex <= log.committed)
+      this.#divergedAt ??= this.#findCommittedConflict(previousIndex, previousTerm, entries)
+    // Taking the leader's entries would mix two histories.
+    if (this.#divergedAt !== undefined) return
     if (previousIndex < log.committed) {
       this.#accept(from, log.committed)
     } else if (log.termAt(previousIndex) === previousTerm) {
@@ -566,6 +573,20 @@ export class Raft {
       const hint = log.lastOfTerm(previousIndex, previousTerm)
       this.#reject(from, previousIndex, hint, log.termAt(hint) ?? 0)
     }
+  }
+
+  /** The first committed entry that the leader has with another term. That needs a majority that has lost its writes. */
+  #findCommittedConflict(
+    previousIndex: number,
+    previousTerm: number,
+    entries: AppendEntries['entries'],
+  ): number | undefined {
+    const last = Math.min(this.#log.committed, previousIndex + entries.length)
+    for (let index = previousIndex; index <= last; index++) {
+      const theirs = index === previousIndex ? previousTerm : entries[index - previousIndex - 1]?.term
+      if ((this.#log.termAt(index) ?? theirs) !== theirs) return index
+    }
+    return undefined
   }
 
   #accept(to: MemberId, index: number): void {
@@ -591,7 +612,7 @@ export class Raft {
     const log = this.#log
     const { index, term } = snapshot
     // Install one snapshot at a time; the leader retries afterwards (docs/rules/raft.md §6.8).
-    if (this.#installing !== undefined) return
+    if (this.#installing !== undefined || this.#divergedAt !== undefined) return
     if (log.termAt(index) === term) {
       log.commitTo(index)
     } else if (index > log.committed) {
@@ -749,6 +770,7 @@ export class Raft {
       durable,
       configuration: this.#members.configuration,
       misdirected: this.#misdirected,
+      divergedAt: this.#divergedAt,
       peers: peers.map(({ member, match, state, isActive }) => ({ member, match, state, isActive })),
     }
   }

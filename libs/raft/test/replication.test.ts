@@ -300,3 +300,21 @@ it('§3.17 a leader with a long write queue stays, until one write takes an elec
   }
   expect([8, 8, 8, 11].map(kindAfter)).toEqual(['leader', 'leader', 'leader', 'follower'])
 })
+
+it.each([
+  ['as the previous entry', { previousIndex: 2, previousTerm: 3, entries: [] }],
+  [
+    'among its entries',
+    { previousIndex: 1, previousTerm: 1, entries: [{ index: 2, term: 3, kind: 'command', data: command(9) }] },
+  ],
+] as const)(
+  'a follower takes nothing more from a leader that has a committed entry with another term %s',
+  (_, conflict) => {
+    const follower = founder('b')
+    const append = { type: 'append-entries', from: 'a', to: 'b', commit: 2 } as const
+    const entries = [{ index: 2, term: 2, kind: 'command', data: command(1) }] as const
+    answersOf(follower, { ...append, term: 2, previousIndex: 1, previousTerm: 1, entries })
+    expect(answersOf(follower, { ...append, term: 3, ...conflict })).toEqual([])
+    expect(follower.raft.status).toMatchObject({ divergedAt: 2, lastIndex: 2 })
+  },
+)

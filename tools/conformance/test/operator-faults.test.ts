@@ -67,7 +67,7 @@ async function createMembers(founderCount: number) {
         return answer.match(/(?<="key":"\/)\w+/g) ?? answer
       },
       id: async (): Promise<string> => JSON.parse(await ask(`${url}/v2/stats/self`)).id,
-      status: async (): Promise<{ lastIndex: number; voters: string[] }> =>
+      status: async (): Promise<{ leader?: string; lastIndex: number; voters: string[]; problems: string[] }> =>
         JSON.parse(await ask(`${member.peerUrl}/status`)),
       knowsLeader: async () => (await ask(`${member.peerUrl}/status`)).includes('"leader"'),
       memberCount: async () => (await ask(`${url}/v2/members`)).match(/"id"/g)?.length,
@@ -245,6 +245,31 @@ it('a member with an older copy of its disk gets no vote after a restart of all,
   await expect.poll(witness.said).toContain('came back with an older copy of its data directory')
   await a.start()
   await expect.poll(c.keys).toEqual(['acknowledged'])
+})
+
+it('a member with the only copy of acknowledged writes says so, and so does the leader', async () => {
+  const members = await createMembers(3)
+  await startAll(...members)
+  // The member that misses the writes must not have led, or its successor would write them in the next term.
+  const { leader } = await members[0].status()
+  const ids = await Promise.all(members.map((member) => member.id()))
+  const witness = members[ids.indexOf(leader ?? "")] ?? expect.fail()
+  const [setBack = witness, away = witness] = members.filter((member) => member !== witness)
+  await setBack.stop()
+  cpSync(setBack.directory, `${setBack.directory}.copy`, { recursive: true })
+  await away.stop()
+  await setBack.start()
+  await witness.put('acknowledged')
+  await stopAll(setBack, witness)
+  setBack.wipe()
+  cpSync(`${setBack.directory}.copy`, setBack.directory, { recursive: true })
+  await startAll(setBack, away)
+  await away.put('later')
+  const returned = witness.spawn()
+  await expect.poll(returned.said).toMatch(/acknowledged writes exist only here. Keep its data directory/)
+  const problems = async () =>
+    (await Promise.all([setBack.status(), away.status()])).flatMap((one) => one.problems).join()
+  await expect.poll(problems, { timeout: 60_000 }).toMatch(/answers, but takes no entries.*Keep its data directory/)
 })
 
 it('a web server that answers 410 at the URL of a learner ends no member', async () => {

@@ -98,7 +98,10 @@ export class StateHashChecker {
     }
     const differing = known.filter(({ value }) => value !== own.value).map(({ member }) => member)
     if (differing.length === 0) return {}
-    const remedy = agreed === undefined ? 'no majority says which is right' : 'replace that member'
+    const remedy =
+      agreed === undefined
+        ? 'no majority says which is right'
+        : 'replace that member, and keep its data directory, which may have writes that the others lack'
     return {
       state: `member ${differing.join(', ')} has another state: the hashes differ after entry ${own.index}; ${remedy}`,
     }

@@ -32,6 +32,10 @@ const silenceMsMax = 5000
 /** A member that cannot acknowledge entries for this long no longer counts towards the quorum. Elections are shorter. */
 const stallMsMax = 5000
 
+/** Finding the last entry that a follower shares takes a few round trips. */
+const probeMsMax = 10_000
+const keepDirectory = 'Keep its data directory if you replace the member'
+
 export class ConsensusHealth {
   readonly #context: ConsensusThreadDeps
   readonly #timing: ElectionTiming
@@ -45,6 +49,7 @@ export class ConsensusHealth {
   /** For each other member, the tick of its latest message; if it has sent none, the tick at which tracking began. */
   readonly #heardTicks = new Map<MemberId, number>()
   #silent: readonly MemberId[] = []
+  #probedSinceTicks = new Map<MemberId, number>()
   #nextReportMs = 0
   /** All problems of this member, as last reported by the apply thread. The peer port shows them. */
   problems: readonly string[] = []
@@ -151,11 +156,28 @@ export class ConsensusHealth {
     this.#silent = silent
   }
 
+  /** The followers that answer, and have matched no entry of this leader for a long time. */
+  #findStuckFollowers(): readonly MemberId[] {
+    const now = this.#context.ticks()
+    const isHeard = (member: MemberId): boolean => !this.#silent.includes(member)
+    const probed = this.#context.raft.status.peers.filter(({ member, state }) => state === 'probe' && isHeard(member))
+    this.#probedSinceTicks = new Map(probed.map(({ member }) => [member, this.#probedSinceTicks.get(member) ?? now]))
+    return [...this.#probedSinceTicks].flatMap(([member, since]) =>
+      (now - since) * this.#timing.heartbeatMs > probeMsMax ? member : [],
+    )
+  }
+
   #findings(peerFindings: ProblemsByTopic): ProblemsByTopic {
     const { raft, ticks } = this.#context
     const { oldestWriteTick = ticks(), fetchingIndex, snapshotRecipients } = this.#inspect()
-    const { configuration, lastIndex } = raft.status
+    const { configuration, lastIndex, divergedAt } = raft.status
     const found = { ...peerFindings }
+    if (divergedAt !== undefined)
+      found['diverged'] =
+        `the history of this member differs from the leader's at entry ${divergedAt}: acknowledged writes exist only here. ${keepDirectory}`
+    for (const member of this.#findStuckFollowers())
+      found[`stuck ${member}`] =
+        `member ${member} answers, but takes no entries: its history may differ, so read its log. ${keepDirectory}`
     if (this.#isLeaderless) {
       const voters = configuration.voters.length
       const needed = voters === 0 ? 'most' : `${Math.floor(voters / 2) + 1} of ${voters}`
