@@ -2,7 +2,7 @@
  * Writes a data directory from the content of another store: keys with their indexes and TTLs, users, roles, the auth
  * flag and all of v3. The membership is not copied, so the directory starts a new cluster.
  */
-import { randomBytes } from 'node:crypto'
+import { createHash, type Hash, randomBytes } from 'node:crypto'
 import { snapshotVersion } from '@cluster/kv-store'
 import {
   encodeInitialMembers,
@@ -13,6 +13,7 @@ import {
 import { type Log, type LogIdentity, openLog, openSnapshots, type Snapshots } from '@cluster/wal'
 import { deriveInitialMembers, deriveMemberAndClusterId, type MemberSettings } from './bootstrap.ts'
 import type { StoreDump } from './dump.ts'
+import { KvServerError } from './errors.ts'
 import { deriveClusterId } from './membership.ts'
 import { createMembershipStore } from './replica/membership-store.ts'
 import { createStoresRestorer, snapshotParts } from './replica/store-machine.ts'
@@ -42,7 +43,7 @@ export async function restoreStoreDirectory(
 }
 
 /**
- * Writes both stores into a new directory, and flushes it. A failure leaves a part of it,
+ * Writes both stores into a new directory, flushes it, and reads it back. A failure leaves a part of it,
  * so give it a temporary name.
  *
  * @param member if absent, the directory has random IDs, and its only member registers itself at its first start
@@ -86,16 +87,30 @@ export async function writeStoreFiles(
   const log = files.openLog(ids)
   await runThenCloseWal(log, async () => {
     const at = { index, term }
-    const writer = await files.openSnapshots().create(at)
-    await writer.write(
-      encodeSnapshotMetadata({ formatVersion: 1, ...at, timeMs: nowMs, configuration, incarnation: null }),
-    )
-    for (const part of snapshotParts({ store, mvcc })) await writer.write(part)
+    const [snapshots, written] = [files.openSnapshots(), createHash('sha256')]
+    const writer = await snapshots.create(at)
+    const write = (part: Uint8Array) => writer.write(hashPart(written, part))
+    await write(encodeSnapshotMetadata({ formatVersion: 1, ...at, timeMs: nowMs, configuration, incarnation: null }))
+    for (const part of snapshotParts({ store, mvcc })) await write(part)
     await writer.commit()
+    const read = createHash('sha256')
+    for await (const part of snapshots.read(at)) hashPart(read, part)
+    if (!read.digest().equals(written.digest()))
+      throw new KvServerError(
+        'kv-server/data-directory',
+        'the new data directory does not read back as it was written',
+        { hint: 'check its disk' },
+      )
     log.release(at, index)
     log.append({ entries: [], hardState: { term, votedFor: undefined, commit: index } })
     log.sync()
   })
+}
+
+/** The length counts, because the store can only read a part that has stayed in one piece. */
+function hashPart(hash: Hash, part: Uint8Array): Uint8Array {
+  hash.update(`${part.length} `).update(part)
+  return part
 }
 
 function restoredIds(member: RestoredMember) {

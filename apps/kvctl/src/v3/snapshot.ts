@@ -93,6 +93,8 @@ const status = defineV3Command({
   async run(context, { args }) {
     const [path] = operands(args, 1, 'snapshot status requires exactly one argument')
     using snapshot = withFileErrors('stat', path, () => openSnapshot(path))
+    // A snapshot that cannot be restored must show while its store still runs.
+    snapshot.load()
     const { revision, keys, sizeBytes } = snapshot
     const hash = snapshot.digest.readUInt32BE()
     print(context, {

@@ -14,10 +14,12 @@ import {
   type MvccStore,
   type PinnedHistory,
 } from '@cluster/kv-store'
-import { isClusterError } from '@cluster/prelude'
+import { excerpt, isClusterError } from '@cluster/prelude'
 import type { V3AuthState, V3Permission, V3User } from '../auth/v3-state.ts'
 import { bufferLatin1Codec } from '../buffer-latin1.ts'
+import { KvServerError } from '../errors.ts'
 import { damagedBackup, type InputFile } from '../input-file.ts'
+import { commandBytesMax } from '../replica/mvcc-replica.ts'
 import { requireKnown } from '../v3/errors.ts'
 import { toByteString } from '../v3/kv-codec.ts'
 import { bigEndian, leaseKey } from './bolt-keys.ts'
@@ -83,7 +85,7 @@ export function readEtcdBackend(file: InputFile): EtcdBackend {
     return { mvcc, auth: readAuth(buckets), index: meta('consistent_index') ?? 0, term: meta('term') ?? 0 }
   } catch (error) {
     // The decoders of messages and the store do not know the file's name.
-    if (!isClusterError(error) || error.code === 'kv-server/damaged-backup') throw error
+    if (!isClusterError(error) || error instanceof KvServerError) throw error
     throw damagedBackup(file.path, error.message)
   }
 }
@@ -107,6 +109,13 @@ function* readVersions(path: string, entries: Iterable<BoltEntry>): Generator<Ke
     const [modRevision, stored] = [Number(key.readBigUInt64BE()), keyValue.decode(value)]
     if (isDeletion ? stored.version !== 0 : stored.version === 0 || stored.modRevision !== modRevision)
       throw damagedBackup(path, `revision ${modRevision} does not match its content`)
+    if (value.length > commandBytesMax) {
+      const name = JSON.stringify(excerpt(Buffer.from(stored.key).toString()))
+      const message = `${path} has ${value.length} bytes in the key ${name} at revision ${modRevision}, and kvd holds at most ${commandBytesMax}`
+      throw new KvServerError('kv-server/data-directory', message, {
+        hint: 'in etcd, delete or shrink that key, compact the history, and save another snapshot',
+      })
+    }
     yield { ...stored, key: toByteString(stored.key), modRevision }
   }
 }

@@ -76,6 +76,13 @@ export function readEtcdDirectory(directory: string): StoresAtEntry {
     if (!replayV3Request(backend, v3Request))
       throw notStopped(`the last changes of users or roles in ${directory} may be only in its log`)
   }
+  const members = store.childrenOf('/0/members')?.filter((name) => /^[\da-f]+$/.test(name)).length ?? 0
+  if (members > 1) {
+    const message = `${directory} is from one of ${members} members, so it may lack writes, or have some that were never committed`
+    const hint =
+      'import a snapshot (--snap). For the keys of the v2 API, start the cluster, and remove the other members first'
+    throw new KvServerError('kv-server/data-directory', message, { hint })
+  }
   if (backend.mvcc.alarms.some(({ type }) => type === 'corrupt'))
     throw damaged(directory, 'etcd has raised its CORRUPT alarm')
   return joinEtcdStores({ store, index, term }, backend)

@@ -66,7 +66,7 @@ export type MvccReplicaOptions = {
 type Renewal = { readonly id: LeaseId; readonly settle: Parameters<MvccReplica['renew']>[1] }
 
 /** A KeyValue must fit into one part of a snapshot, which is at most 16 MiB. */
-const commandBytesMax = 15 * 2 ** 20
+export const commandBytesMax = 15 * 2 ** 20
 const renewalsPerEntryMax = 10_000
 const warnEveryMs = 60_000
 

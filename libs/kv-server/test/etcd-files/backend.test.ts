@@ -206,3 +206,10 @@ describe('an import', () => {
     ),
   )
 })
+
+it('a value that is larger than a write may be is refused by its key and revision', () => {
+  const value = proto({ 1: 'big', 2: 2, 3: 2, 4: 1, 5: Buffer.alloc(16 * 2 ** 20) })
+  expect(() => read({ key: [entry(revisionKey(2), value)] })).toThrow(
+    /in the key "big" at revision 2, and kvd holds at most/,
+  )
+})

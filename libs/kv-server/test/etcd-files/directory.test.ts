@@ -44,8 +44,8 @@ const backendAt = (index: number, more: BucketEntries = {}): Buffer =>
     ...more,
   })
 
-function snapshotAt(index: number): Buffer {
-  const content = proto({ 1: '{"Root":{"Path":"/","Children":{}}}', 2: proto({ 2: index, 3: 2 }) })
+function snapshotAt(index: number, Children = {}): Buffer {
+  const content = proto({ 1: JSON.stringify({ Root: { Path: '/', Children } }), 2: proto({ 2: index, 3: 2 }) })
   return proto({ 1: crc32c(0, content), 2: content })
 }
 
@@ -100,6 +100,24 @@ describe('the log', () => {
     const damaged = snapshotAt(5).fill(9, 2, 3)
     const snapshots = { 'snap/1.snap': snapshotAt(1), 'snap/4.snap': snapshotAt(4), 'snap/5.snap': damaged }
     expect(importFiles({ 'snap/db': backendAt(4), ...snapshots, ...log }).changes).toBe('d=v')
+  })
+
+  it.each([
+    [['a'], 'b=v'],
+    [['a', 'b', 'c'], expect.stringContaining('is from one of 3 members')],
+  ])('is imported only from an only member: %j', (ids, expected) => {
+    const directory = (Path: string, Children = {}) => ({ Path, Children })
+    const members = Object.fromEntries(ids.map((id) => [id, directory(`/0/members/${id}`)]))
+    const snapshot = snapshotAt(1, { 0: directory('/0', { members: directory('/0/members', members) }) })
+    const files = { 'snap/db': backendAt(1), 'snap/1.snap': snapshot, ...logFiles([putAt(2, 'b')]) }
+    const outcome = () => {
+      try {
+        return importFiles(files).changes
+      } catch (error) {
+        return String(error)
+      }
+    }
+    expect(outcome()).toEqual(expected)
   })
 
   it('is refused with a gap, or with a torn record before its last file', () => {

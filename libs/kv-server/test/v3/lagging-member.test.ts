@@ -70,14 +70,22 @@ it.each(reads)('a member that lags answers %s only after it has caught up', asyn
   expect(await ask(api).catch((error) => error)).toMatchObject(expected)
 })
 
-it.each<[string, Ask, object]>([...reads, ['a promotion', (api) => api.memberPromote({ id: 0xb2n }), {}]])(
-  'a member without a majority does not answer %s from its own state',
-  async (_, ask) => {
-    const { api, replica } = openWithKeys()
-    replica.failure = 'timeout'
-    await expect(ask(api)).rejects.toThrow('request timed out')
-  },
-)
+async function saveSnapshot(api: EtcdApi): Promise<void> {
+  const stream = await api.snapshot()
+  stream.send({})
+  stream.end()
+  for await (const _ of stream);
+}
+
+it.each<[string, Ask, object]>([
+  ...reads,
+  ['a promotion', (api) => api.memberPromote({ id: 0xb2n }), {}],
+  ['a snapshot', saveSnapshot, {}],
+])('a member without a majority does not answer %s from its own state', async (_, ask) => {
+  const { api, replica } = openWithKeys()
+  replica.failure = 'timeout'
+  await expect(ask(api)).rejects.toThrow('request timed out')
+})
 
 it.each<[string, Ask]>([
   ['a serializable range', (api) => api.range({ key, serializable: true })],
