@@ -130,7 +130,7 @@ describe('check names the first broken hop', () => {
     expect(hop?.found ?? '').toContain(found)
     expect(hop?.remedy === undefined).toBe(broken === undefined)
     expect(report.hops.map(({ name }) => name)).toEqual([
-      ...['lease', 'bridge', 'link', 'route', 'neighbour', 'forwarding', 'firewall', 'mtu', 'arrival'],
+      ...['lease', 'bridge', 'link', 'route', 'neighbour', 'forwarding', 'firewall', 'mtu', 'arrival', 'answer'],
     ])
     // The same without the daemon.
     await machine.stop()
@@ -154,7 +154,19 @@ describe('check names the first broken hop', () => {
     await network.clock.advance(1000)
     const report = await machine.flannel.check('10.5.240.7')
     expect(report.broken).toBe('arrival')
-    expect(report.hops.at(-1)).toEqual({ name: 'arrival', state: 'broken', found, remedy })
+    expect(report.hops.at(-2)).toEqual({ name: 'arrival', state: 'broken', found, remedy })
+  })
+
+  it.each([
+    ['silent', 'open UDP port 8472'],
+    ['only-small', 'lower the MTU of eth0'],
+  ] as const)('a tunnel that is %s is broken, although all is configured', async (tunnel, remedy) => {
+    const machine = network.start('10.78.0.11', {
+      kernel: createModelKernel({ initial: bareMachine('10.78.0.11'), tunnel }),
+    })
+    await network.clock.advance(1000)
+    const { broken, hops } = await machine.flannel.check('10.5.240.7')
+    expect([broken, hops.at(-1)?.remedy]).toEqual(['answer', expect.stringContaining(remedy)])
   })
 
   it('the rules removed', async () => {

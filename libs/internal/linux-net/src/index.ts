@@ -6,6 +6,7 @@
 export { LinuxNetError, type LinuxNetErrorCode } from './errors.ts'
 export { type FindInterfaceOptions, findExternalInterface } from './find-external-interface.ts'
 export { type IprouteAdapterOptions, openIprouteAdapter } from './open-kernel.ts'
+export { probeTunnel } from './probe-tunnel.ts'
 export type { ProgramExecOptions } from './run-program.ts'
 export { openUdpTunnel } from './udp-tunnel/open-udp-tunnel.ts'
 export { runUdpTunnelWorker } from './udp-tunnel/worker.ts'

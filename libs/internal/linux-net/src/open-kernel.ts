@@ -10,6 +10,7 @@ import type {
   NetworkState,
   OwnershipRules,
   PacketDrops,
+  TunnelProbe,
 } from '@cluster/net-state'
 import { KernelChangeCoalescer, planOwnedObjectRemoval } from '@cluster/net-state'
 import { createHandle, createSerialQueue, type Handle } from '@cluster/prelude'
@@ -19,6 +20,7 @@ import { startIpMonitor } from './monitor.ts'
 import { parseMonitorLine } from './monitor-line.ts'
 import { NetworkStateCache } from './network-state-cache.ts'
 import { observeNetwork } from './observe.ts'
+import { probeTunnel } from './probe-tunnel.ts'
 import type { ProgramExecOptions } from './run-program.ts'
 import { samplePacketDrops } from './watch-drops.ts'
 
@@ -138,6 +140,11 @@ class SystemKernel implements Kernel {
     } finally {
       this.#listeners.delete(mine)
     }
+  }
+
+  async probeTunnel(address: string, mtu: number, signal?: AbortSignal): Promise<TunnelProbe | undefined> {
+    // A socket of this process is not in the namespace that a prefix enters.
+    return this.#host.prefix?.length ? undefined : await probeTunnel(address, mtu, this.#host, signal)
   }
 
   watchDrops(signal?: AbortSignal): Promise<PacketDrops | undefined> {

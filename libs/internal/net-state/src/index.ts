@@ -27,6 +27,7 @@ export type {
   KernelPacketFilter,
   PacketDrops,
   RouteLookup,
+  TunnelProbe,
 } from './kernel.ts'
 export { SimulatedNetworkStack } from './model-network.ts'
 export {

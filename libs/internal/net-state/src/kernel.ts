@@ -34,6 +34,9 @@ export type CommandFailure = {
   readonly hint?: string
 }
 
+/** Whether a small packet and one of the full size came back from the other end of a tunnel. */
+export type TunnelProbe = 'answered' | 'only-small' | 'silent'
+
 /** Counts of incoming packets that the kernel dropped silently. */
 export type PacketDrops = {
   /** UDP and TCP packets with a wrong checksum, including tunnelled ones. */
@@ -94,6 +97,8 @@ export interface Kernel extends Handle {
   changes(signal: AbortSignal): AsyncIterable<KernelChange>
   /** Counts dropped incoming packets for one second; `undefined` if this host cannot report them. */
   watchDrops(signal?: AbortSignal): Promise<PacketDrops | undefined>
+  /** Sends a small packet and one of `mtu` bytes to a peer's end of the tunnel; `undefined` if this host cannot. */
+  probeTunnel(address: string, mtu: number, signal?: AbortSignal): Promise<TunnelProbe | undefined>
   /** Deletes all devices, addresses, routes, neighbours, FDB entries and firewall rules that `ownership` selects. */
   removeAll(ownership: OwnershipRules, signal?: AbortSignal): Promise<readonly CommandFailure[]>
   readonly filter: KernelPacketFilter

@@ -19,6 +19,7 @@ import {
   planOwnedObjectRemoval,
   renderIpBatchLine,
   SimulatedNetworkStack,
+  type TunnelProbe,
 } from '@cluster/net-state'
 import { createHandle } from '@cluster/prelude'
 
@@ -44,6 +45,8 @@ export type ModelKernelOptions = {
   readonly fail?: (command: NetworkCommand) => Omit<CommandFailure, 'command'> | undefined
   /** The result of `watchDrops`; default none. */
   readonly drops?: PacketDrops
+  /** The result of `probeTunnel`; default `answered`. */
+  readonly tunnel?: TunnelProbe
   /** Called before each `observe`; return an error to make it reject. */
   readonly failObserve?: () => Error | undefined
 }
@@ -120,6 +123,7 @@ export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel
         pending.delete(mine)
       }
     },
+    probeTunnel: async () => options.tunnel ?? 'answered',
     watchDrops: async () => options.drops ?? { wrongChecksum: 0, reversePath: 0 },
     removeAll: async (ownership: OwnershipRules) => {
       for (const name of ownership.networks) filters.delete(name)

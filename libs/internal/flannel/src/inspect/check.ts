@@ -19,6 +19,7 @@ const hopChecks = {
   firewall: checkFirewall,
   mtu: checkMtu,
   arrival: checkArrival,
+  answer: checkAnswer,
 }
 const hopNames = Object.keys(hopChecks) as readonly PathCheckStepName[]
 
@@ -56,19 +57,24 @@ const skipped = (found: string): Finding => ({ state: 'skipped', found })
 const comesBack = 'a running flanneld restores this within ten seconds; check that it runs, and its log'
 
 /**
- * Runs `checkPeer`, and if that passes, watches the kernel's drop counters for one second. Drops show only if traffic
- * arrives in that second.
+ * Runs `checkPeer`. If that passes, it sends packets through the tunnel, and watches the kernel's drop counters meanwhile.
  * @throws FlannelError `flannel/unknown-peer`, or an error of the kernel port
  */
 export async function checkPeerAndPacketDrops(
   overlay: OverlaySnapshot,
   peer: string,
-  kernel: Pick<Kernel, 'watchDrops'>,
+  kernel: Pick<Kernel, 'watchDrops' | 'probeTunnel'>,
   signal?: AbortSignal,
 ): Promise<PeerCheckReport> {
   const report = checkPeer(overlay, peer)
-  const drops = report.broken === undefined ? await kernel.watchDrops(signal) : undefined
-  return drops === undefined ? report : checkPeer({ ...overlay, drops }, peer)
+  const decision = findPeer(overlay.decisions, peer)
+  if (report.broken !== undefined || decision.kind !== 'peer') return report
+  const { backend, external } = overlay.local
+  const [drops, probe] = await Promise.all([
+    kernel.watchDrops(signal),
+    backend.tunnel && kernel.probeTunnel(decision.peer.gateway, backend.mtu(external.mtu), signal),
+  ])
+  return checkPeer({ ...overlay, drops, probe }, peer)
 }
 
 /**
@@ -211,6 +217,27 @@ function checkArrival({ local, drops }: OverlaySnapshot): Finding {
     )
   }
   return fine('no packets were dropped within a second')
+}
+
+function checkAnswer({ local: { backend, external }, probe }: OverlaySnapshot, { peer }: AcceptedPeer): Finding {
+  if (backend.tunnel === undefined) return skipped('there is no tunnel')
+  const mtu = backend.mtu(external.mtu)
+  switch (probe) {
+    case undefined:
+      return skipped('no packet was sent')
+    case 'answered':
+      return fine(`${peer.gateway} has answered a packet of ${mtu} bytes`)
+    case 'only-small':
+      return broken(
+        `${peer.gateway} answers a small packet, but not one of ${mtu} bytes`,
+        `lower the MTU of ${external.device} on all machines to that of the path between them`,
+      )
+    case 'silent':
+      return broken(
+        `${peer.gateway} does not answer`,
+        `open UDP port ${backend.tunnel.port} to and from ${peer.publicIp}, and check that the overlay runs there`,
+      )
+  }
 }
 
 function covers(route: Route, subnet: string): boolean {

@@ -11,6 +11,7 @@ import {
   type OwnershipRules,
   type PacketDrops,
   planFirewallChanges,
+  type TunnelProbe,
 } from '@cluster/net-state'
 import { describeOwnershipConflict } from '../kernel/kernel-reconciler.ts'
 import { acceptedPeers, type LeaseCheckContext, type PeerDecision } from '../peers/evaluate-lease.ts'
@@ -24,7 +25,9 @@ export type OverlaySnapshot = {
   readonly observed: NetworkState
   readonly filter: { readonly wanted: OverlayFirewallConfig; readonly observed: ObservedFirewallRules }
   /** Incoming packets that were dropped within one second; absent if not measured. */
-  readonly drops?: PacketDrops
+  readonly drops?: PacketDrops | undefined
+  /** What came back from the peer that is checked; absent if nothing was sent. */
+  readonly probe?: TunnelProbe | undefined
 }
 
 /** The desired kernel state. */
