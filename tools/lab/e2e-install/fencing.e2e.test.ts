@@ -2,6 +2,7 @@
  * Units with `AtMostOne=true` on the package: three members and an agent. Each run appends its invocation and the time to
  * a file that survives a power cut. The machines share one clock, so those files show any overlap.
  */
+import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { until } from '../src/until.ts'
 import { type GuideLab, openPackagedCluster } from './guide.ts'
@@ -111,3 +112,37 @@ it.each(['m3', 'm4'])(
     expect(await readRuns('ledger')).toHaveLength(length)
   },
 )
+
+it.each([
+  ['patient', 'SendSIGKILL=no'],
+  ['detached', 'KillMode=none'],
+])('%s: with %s, a move waits for the process that stays, and status names it', async (name, setting) => {
+  await untilStatus(/4 machines/)
+  await start(name, setting, 'TimeoutStopSec=1')
+  await untilRunning(name, machines)
+  const { machine = '' } = (await readRuns(name))[0] ?? {}
+  await cluster.sh('m1', `timeout 3 fleetctl move --yes ${name} || :`)
+  const status = await untilStatus(/left running: .*sh \(PID \d+\)/)
+  // Longer than a claim lives.
+  await delay(10_000)
+  expect(await readRuns(name)).toHaveLength(1)
+  await cluster.sh(
+    machine,
+    /systemctl kill .*\.service/.exec(status + (await cluster.sh('m1', `fleetctl why ${name} || :`)))?.[0] ?? 'false',
+  )
+  await untilRunning(
+    name,
+    machines.filter((other) => other !== machine),
+  )
+  await expectNoOverlap(name)
+})
+
+it('a process that stays is killed when its machine is cut off, before another machine starts the unit', async () => {
+  const { machine = '' } = (await readRuns('patient')).at(-1) ?? {}
+  await cluster.lab.cut(machine)
+  await untilRunning(
+    'patient',
+    machines.filter((other) => other !== machine),
+  ).finally(() => cluster.lab.restore(machine))
+  await expectNoOverlap('patient')
+})

@@ -64,6 +64,7 @@ export const reasonMeanings: Readonly<Record<UnitFailureKind, ReasonMeaning>> = 
   refused: failure,
   directory: failure,
   'no-answer': failure,
+  lingering: delay,
   'still-elsewhere': delay,
   'at-most-one': delay,
   'comes-along': delay,

@@ -26,6 +26,7 @@ import {
   resolveImageTag,
   SystemdError,
   type TagResolution,
+  type UnitDirectoryEntry,
   type UnitRuntimeState,
   unitNameTakenError,
   unitReloadError,
@@ -77,6 +78,13 @@ export type DbusUnitManager = ProbingUnitManager & {
   readonly probePaths: (paths: readonly string[], signal: AbortSignal) => Promise<readonly PathState[]>
 }
 
+const pingTimeoutMs = 10_000
+
+const exclusiveServices = (files: readonly UnitDirectoryEntry[]): ReadonlySet<string> =>
+  new Set(
+    files.flatMap(({ name, atMostOne, hasData }) => (name.endsWith('.service') && (atMostOne || hasData) ? name : [])),
+  )
+
 /**
  * Connects to systemd and opens the unit directory. If the connection is lost later, the manager reconnects in the
  * background, and calls fail with `systemd/unavailable` in the meantime.
@@ -97,6 +105,8 @@ export async function openDbusUnitManager({
   const dataGuards = createDataGuards(resolve(unitsDirectory, '..', 'guards'))
   const found = await directory.list()
   for (const { name, atMostOne } of found) guards.define(name, atMostOne)
+  let exclusive = exclusiveServices(found)
+  const closed = new AbortController()
   const hub = createUnitChangeEmitter()
   const announceAll = async (): Promise<void> => hub.announce((await directory.list()).map(({ name }) => name))
   const systemd = createSystemdClient({
@@ -131,6 +141,8 @@ export async function openDbusUnitManager({
       if (systemd.isUp()) hub.announce([name])
     },
     onFailure: (unit, error) => log.debug('state of a unit cannot be read', { unit, error }),
+    isExclusive: (name) => exclusive.has(name),
+    nextProcessCheck: () => clock.sleep(1000, closed.signal),
   })
   const installer = createUnitInstaller({
     directory,
@@ -146,7 +158,6 @@ export async function openDbusUnitManager({
     log,
   })
   const { load, reload, forget, isUnread } = installer
-  const closed = new AbortController()
   const withAnonymousVolumes = createAnonymousVolumeFinder({
     hasConfiningFile: isConfined,
     capture: (argv) => captureTransientUnit(argv, AbortSignal.timeout(callTimeoutMs)),
@@ -158,6 +169,7 @@ export async function openDbusUnitManager({
   async function list(): Promise<ReadonlyMap<string, UnitRuntimeState>> {
     connection()
     const files = await directory.list()
+    exclusive = exclusiveServices(files)
     await watch.add(files.flatMap(({ name }) => (isUnread(name) ? [] : [name])))
     await watch.settled()
     connection()
@@ -283,6 +295,14 @@ export async function openDbusUnitManager({
     removeImages: async (fileSet) => void (await runAsTransientUnit(imageRemovalCommand(fileSet))),
     findStoppedRequirements: async (name, requirements) => findStoppedRequirements(connection(), name, requirements),
     hasQueuedJob: async (name) => hasQueuedJob(connection(), name),
+    ping: async () =>
+      void (await call({
+        what: 'check of systemd',
+        member: 'GetUnit',
+        signature: 's',
+        body: ['-.slice'],
+        timeoutMs: pingTimeoutMs,
+      })),
     setFencingDeadline: async (name, deadline) => guards.setDeadline(name, deadline),
     advanceTimerStamp: async (name, atMs) => {
       if (await isLoaded(name)) await advanceTimerStamp(name, atMs)

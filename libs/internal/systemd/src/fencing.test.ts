@@ -23,6 +23,7 @@ const programs = {
   systemctl:
     'if [ $1 != show ]; then echo "systemctl $*" >> calls; elif [ -e slept ]; then echo dead; else echo stop; fi',
   docker: 'echo "docker $*" >> calls',
+  busctl: `if [ -e lingers ] && ! grep -q KILL calls; then echo 'a(sus) 1'; else echo 'a(sus) 0'; fi`,
   sleep: '[ ! -e slept ] || kill $PPID; touch slept; sed -i "s/^[0-9]*/0/" "$INSTANCE"',
 }
 
@@ -42,7 +43,14 @@ async function loadUnit(lines = '') {
     guards,
     dataGuards: createDataGuards(folder),
     systemd: { connection, call: nothing, open: nothing, close: nothing, isUp: () => true, folders: () => [] },
-    watch: createUnitWatch({ connection, ownerOf: nothing, announce: nothing, onFailure: nothing }),
+    watch: createUnitWatch({
+      connection,
+      ownerOf: nothing,
+      announce: nothing,
+      onFailure: nothing,
+      isExclusive: () => false,
+      nextProcessCheck: nothing,
+    }),
     hub: createUnitChangeEmitter(),
     requireFree: nothing,
     isConfined: () => true,
@@ -66,6 +74,8 @@ async function loadUnit(lines = '') {
       const env = { PATH: `${folder}:${process.env['PATH']}`, INSTANCE: instance }
       return spawnSync(program, args, { cwd: folder, env }).status
     },
+    /** systemd has ended the unit, and left a process. */
+    linger: () => ['slept', 'lingers'].forEach((file) => void writeFileSync(join(folder, file), '')),
     calls: () => readFileSync(join(folder, 'calls'), 'utf8').split('\n').slice(0, -1).sort(),
   }
 }
@@ -111,7 +121,7 @@ it('the guard kills the processes and the containers of the unit after the stop 
 it('the guard outlives its unit: in a shutdown, without memory, and through the longest stop timeout', async () => {
   const { guards } = await loadUnit()
   expect(readFileSync(guards.install().path, 'utf8').split('\n')).toEqual(
-    expect.arrayContaining(['DefaultDependencies=no', 'OOMScoreAdjust=-1000', 'TimeoutStopSec=1h']),
+    expect.arrayContaining(['DefaultDependencies=no', 'OOMScoreAdjust=-1000', 'TimeoutStopSec=infinity']),
   )
 })
 
@@ -130,4 +140,16 @@ it("the end of the permit cancels the drain, which runs as the unit's user", asy
 
 it('units with similar names do not share a guard', () => {
   expect(withFencingGuard('db@1.service', '')).not.toBe(withFencingGuard('db_1.service', ''))
+})
+
+it.each([
+  ['kills after the stop timeout', past, ['docker kill ledger', 'systemctl kill --signal=KILL -- db.service']],
+  ['spares while the permit lasts', future, []],
+])('a process that systemd has left is one that the guard %s', async (_, endsInMs, expected) => {
+  const { run, permit, linger, calls } = await loadUnit()
+  permit(endsInMs, endsInMs)
+  linger()
+  // The guard goes on waiting, until `sleep` kills it.
+  expect(run('ExecStopPost')).toBeNull()
+  await expect.poll(calls).toEqual(expected)
 })

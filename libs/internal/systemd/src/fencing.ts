@@ -107,7 +107,7 @@ Slice=system.slice
 WorkingDirectory=${escapeSpecifiers(folder)}
 SyslogIdentifier=fleet-permit
 OOMScoreAdjust=-1000
-TimeoutStopSec=1h
+TimeoutStopSec=infinity
 ExecStartPre=/bin/sh guard.sh admit %i
 ExecStart=/bin/sh guard.sh watch %i
 ExecStopPost=/bin/sh guard.sh finish %i
@@ -123,6 +123,11 @@ is_before() {
   [ "$left" -gt 0 ]
 }
 manager() { systemctl \${MANAGERPID:+--user} "$@" -- "$unit"; }
+has_processes() {
+  [ -n "$(manager show --value --property=ControlGroup)" ] &&
+    [ "$(busctl \${MANAGERPID:+--user} call org.freedesktop.systemd1 /org/freedesktop/systemd1 \\
+      org.freedesktop.systemd1.Manager GetUnitProcesses s "$unit" 2> /dev/null)" != 'a(sus) 0' ]
+}
 interrupt() {
   echo "<4>$1"
   true > "$deadline_file.interrupted"
@@ -145,7 +150,11 @@ finish)
   read_deadline || exit 0
   [ "$SERVICE_RESULT" != signal ] || true > "$deadline_file.interrupted"
   while :; do
-    case $(manager show --value --property=SubState) in dead* | failed* | auto-restart*) break ;; esac
+    case $(manager show --value --property=SubState) in
+    # A process that systemd has left may run for as long as fleetd renews the permit.
+    dead* | failed*) has_processes && read_deadline || break ;;
+    auto-restart*) break ;;
+    esac
     if ! is_before "$kill_at"; then
       for one in $containers; do "\${one%:*}" kill "\${one#*:}" > /dev/null 2>&1 & done
       manager kill --signal=KILL 2> /dev/null

@@ -29,7 +29,8 @@ export async function stopAndWait(name: string, options: StopOptions): Promise<v
       await watch.settled()
       const seen = watch.runtimeOf(name)
       if (seen === undefined || (hasEnded(seen.activeState) && seen.job?.result !== 'running')) return
-      if (seen.job?.kind !== 'stop' || seen.job.result !== 'running') {
+      const isStopping = seen.lingering !== undefined || (seen.job?.kind === 'stop' && seen.job.result === 'running')
+      if (!isStopping) {
         throw new SystemdError('systemd/refused', `${name} is still up: systemd could not stop it`, {
           hint: `see what keeps it with systemctl status ${name}, then try again`,
         })

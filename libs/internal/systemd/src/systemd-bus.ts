@@ -1,5 +1,6 @@
 /** Typed wrappers for the few D-Bus methods of systemd that we call. */
 
+import { basename } from 'node:path'
 import { hasEnded } from '@cluster/unit-manager'
 import type { BusCall, BusConnection } from './bus.ts'
 import { noSuchUnitErrorName } from './bus-errors.ts'
@@ -97,6 +98,18 @@ export async function hasQueuedJob(connection: BusConnection, name: string): Pro
   const question = { what: `job of ${name}`, path: unitObjectPath(name), from: unitInterface, key: 'Job' }
   const [id] = dbusArrayItems(await readProperty(connection, question))
   return Number(id) > 0
+}
+
+/** The first processes in a unit's control group. Their arguments are left out, because those may hold secrets. */
+export async function listProcesses(connection: BusConnection, name: string) {
+  const reply = await callManager(connection, managerCallForUnit(`processes of ${name}`, 'GetUnitProcesses', name))
+  return dbusArrayItems(reply?.[0])
+    .slice(0, 3)
+    .map(dbusArrayItems)
+    .map(([, pid, command]) => ({
+      pid: Number(pid),
+      program: basename(String(command).split(' ')[0] ?? '').slice(0, 40),
+    }))
 }
 
 /** Whether systemd has an active unit of this name that has no unit file, such as a manual mount. */

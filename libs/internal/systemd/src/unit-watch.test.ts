@@ -1,3 +1,4 @@
+import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import type { BusCall, BusConnection } from './bus.ts'
 import { unitObjectPath } from './object-path.ts'
@@ -20,6 +21,7 @@ function createBus() {
   let release: (() => void) | undefined
   const bus = {
     isSlow: false,
+    processes: [] as unknown[],
     properties,
     calls,
     answer: () => release?.(),
@@ -41,13 +43,15 @@ function createBus() {
   }
   const answerTo = (member: string, key: string): readonly unknown[] => {
     if (member === 'Get') return [{ value: properties[key] }]
+    if (member === 'GetUnitProcesses') return [bus.processes]
     const { ActiveState, SubState } = properties
     return member === 'ListUnitsByNames' ? [[[name, '', 'loaded', ActiveState, SubState]]] : []
   }
   return bus
 }
 
-function watchOn({ connection }: ReturnType<typeof createBus>) {
+function watchOn({ connection }: ReturnType<typeof createBus>, { isExclusive = false } = {}) {
+  const clock = createManualClock()
   const announced: string[] = []
   const watch = createUnitWatch({
     connection: () => connection,
@@ -56,6 +60,8 @@ function watchOn({ connection }: ReturnType<typeof createBus>) {
     onFailure: (_unit, error) => {
       throw error
     },
+    isExclusive: () => isExclusive,
+    nextProcessCheck: () => clock.sleep(1000),
   })
   const tell = (about: string, changes: Readonly<Record<string, unknown>>): void =>
     watch.onSignal({
@@ -66,7 +72,7 @@ function watchOn({ connection }: ReturnType<typeof createBus>) {
     })
   const endJob = (path: string, result: string): void =>
     watch.onSignal({ path: '', interface: managerInterface, member: 'JobRemoved', body: [1, path, name, result] })
-  return { watch, tell, endJob, announced }
+  return { watch, tell, endJob, announced, clock }
 }
 
 const running = { ActiveState: 'active', SubState: 'running', InvocationID: Buffer.alloc(16, 1) }
@@ -205,3 +211,23 @@ it('the failed state on the way to an automatic restart is not published', async
   await watch.settled()
   expect(watch.runtimeOf(name)?.subState).toBe('auto-restart')
 })
+
+it.each([
+  [true, { activeState: 'deactivating', lingering: [{ pid: 7, program: 'ledger' }] }],
+  [false, { activeState: 'failed' }],
+])(
+  'a unit that has left a process is stopping until that has ended, if it is exclusive (%s)',
+  async (isExclusive, state) => {
+    const bus = createBus()
+    const { watch, tell, clock } = watchOn(bus, { isExclusive })
+    await watch.add([name])
+    tell(unitInterface, running)
+    bus.processes = [['/system.slice/a.service', 7, '/usr/bin/ledger --password secret']]
+    tell(unitInterface, { ActiveState: 'failed', SubState: 'failed' })
+    await clock.advance(5000)
+    expect(watch.runtimeOf(name)).toMatchObject(state)
+    bus.processes = []
+    await clock.advance(1000)
+    expect(watch.runtimeOf(name)?.activeState).toBe('failed')
+  },
+)

@@ -5,10 +5,10 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { JobKind } from '@cluster/unit-manager'
+import { hasEnded, type JobKind } from '@cluster/unit-manager'
 import type { BusSignal } from './bus.ts'
 import { unitOfObjectPath } from './object-path.ts'
-import { managerInterface, propertiesInterface, unrefUnit } from './systemd-bus.ts'
+import { listProcesses, managerInterface, propertiesInterface, unrefUnit } from './systemd-bus.ts'
 import { createFailureDetailReader } from './unit-details.ts'
 import { createUnitReader, type UnitReaderOptions } from './unit-reader.ts'
 import {
@@ -24,12 +24,18 @@ export type UnitWatch = ReturnType<typeof createUnitWatch>
 export type UnitWatchOptions = Pick<UnitReaderOptions, 'connection' | 'ownerOf'> & {
   readonly announce: (name: string) => void
   readonly onFailure: (name: string, error: unknown) => void
+  /** Whether the unit counts as stopped only when no process of it is left. */
+  readonly isExclusive: (name: string) => boolean
+  /** Resolves when the processes that a unit has left should be listed again. systemd does not signal their end. */
+  readonly nextProcessCheck: () => Promise<void>
 }
 
 /** A unit has one job at a time, so only a few can end while a reply is under way. */
 const endedJobsMax = 8
 
-export function createUnitWatch({ connection, ownerOf, announce, onFailure }: UnitWatchOptions) {
+export function createUnitWatch(options: UnitWatchOptions) {
+  const { connection, ownerOf, announce, onFailure, isExclusive, nextProcessCheck } = options
+  const awaitingProcesses = new Set<WatchedUnit>()
   const units = new Map<string, WatchedUnit>()
   const busy = new Map<WatchedUnit, Promise<void>>()
   const readDetails = createFailureDetailReader(connection)
@@ -72,7 +78,10 @@ export function createUnitWatch({ connection, ownerOf, announce, onFailure }: Un
         while (unit.isDirty && units.get(unit.name) === unit) {
           unit.isDirty = false
           await readDetails(unit)
-          publish(unit)
+          const hadEnded = mayLinger(unit)
+          unit.lingering = hadEnded ? await readLingering(unit) : undefined
+          // If a signal has changed that meanwhile, the next turn reads the processes of the new state.
+          if (mayLinger(unit) === hadEnded) publish(unit)
         }
       } catch (error) {
         // Reading the unit's details failed. Forget its D-Bus `Ref`, so that the next `add` reads it in full.
@@ -83,6 +92,19 @@ export function createUnitWatch({ connection, ownerOf, announce, onFailure }: Un
       }
     }
     busy.set(unit, work())
+  }
+
+  const mayLinger = ({ name, properties }: WatchedUnit): boolean =>
+    isExclusive(name) && hasEnded(String(properties['ActiveState']))
+
+  async function readLingering(unit: WatchedUnit): Promise<WatchedUnit['lingering']> {
+    const processes = await listProcesses(connection(), unit.name)
+    if (processes.length === 0) return undefined
+    if (!awaitingProcesses.has(unit)) {
+      awaitingProcesses.add(unit)
+      void nextProcessCheck().then(() => awaitingProcesses.delete(unit) && settle(unit))
+    }
+    return processes
   }
 
   async function remove(name: string): Promise<void> {

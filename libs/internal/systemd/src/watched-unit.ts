@@ -56,6 +56,7 @@ export type WatchedUnit = {
   /** systemd rejected the D-Bus `Ref` call that pins the unit in memory. It is retried after a daemon-reload. */
   isRefused: boolean
   isPulling: boolean
+  lingering?: UnitRuntimeState['lingering']
   published: WatchedUnitState
 }
 
@@ -127,7 +128,7 @@ export const conflictingHostUnitFile = ({ run, takenBy, properties }: WatchedUni
   hasEnded(propertyAsString(properties['ActiveState']) ?? 'inactive') ? takenBy : run.from
 
 export function watchedUnitState(unit: WatchedUnit): WatchedUnitState {
-  const { name, loadState, loadError, takenBy, run, unmet, job } = unit
+  const { name, loadState, loadError, takenBy, run, unmet, job, lingering } = unit
   const owner = takenBy ?? run.from
   const isHostUnit = conflictingHostUnitFile(unit) !== undefined
   const problem = owner !== undefined ? unitNameTakenError(name, owner).message : (loadError ?? job?.why)
@@ -136,6 +137,7 @@ export function watchedUnitState(unit: WatchedUnit): WatchedUnitState {
     ...(isHostUnit ? inactiveUnitState : unitRuntimeFromProperties(name, unit.properties, run.failedCommand)),
     ...(name.endsWith('.timer') && !isHostUnit && { timer: timerFromProperties(unit.properties) }),
     ...(unit.isPulling && !isHostUnit && { subState: 'pulling' }),
+    ...(lingering && !isHostUnit && { activeState: 'deactivating', subState: 'lingering', lingering }),
     loadState: owner === undefined ? loadState : 'error',
     ...(problem !== undefined && { problem }),
     ...(owner !== undefined && { takenBy: owner }),

@@ -55,6 +55,11 @@ export type UnitRuntimeState = {
    * run, and the state of the host's unit is not reported.
    */
   readonly takenBy?: string | undefined
+  /**
+   * The first processes that are left after systemd has ended a service with `AtMostOne=true` or with data. Such a service
+   * counts as `deactivating` until they have ended, so that neither its claim nor its data goes to another run.
+   */
+  readonly lingering?: readonly { readonly pid: number; readonly program: string }[] | undefined
   /** Process ID of a service's main process while it runs. */
   readonly mainPid?: number | undefined
   /** systemd's InvocationID, 32 hex digits: a new one for every start, absent for a unit that never ran. */
@@ -219,6 +224,13 @@ export interface UnitManager extends Handle {
    * @throws SystemdError `systemd/unavailable`
    */
   hasQueuedJob(name: string): Promise<boolean>
+  /**
+   * Resolves when systemd has answered a cheap question. `list` cannot tell a systemd that hangs, because it answers from a
+   * cache. Absent on a machine without systemd.
+   *
+   * @throws SystemdError `systemd/unavailable`, `systemd/timeout`
+   */
+  readonly ping?: (() => Promise<void>) | undefined
   /**
    * Lets an `AtMostOne=true` unit run until `deadline`, replacing its previous deadline. The machine enforces it even
    * if the calling process has died. Does nothing for other units.

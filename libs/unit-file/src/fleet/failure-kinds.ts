@@ -42,6 +42,7 @@ export const unitFailureKinds = [
   'busy',
   'start-refused',
   'stop-refused',
+  'lingering',
   'refused',
   // The unit directory or systemd is unavailable.
   'directory',

@@ -3,20 +3,31 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { runInService } from '@cluster/systemd'
-import { dataGuardUnitOf } from '@cluster/unit-manager'
+import { dataGuardUnitOf, hasEnded } from '@cluster/unit-manager'
 import type { Gate, GateRequest, ServiceState, Units } from '../ports.ts'
 import { runOrThrow } from './command.ts'
 
 export const systemdUnits: Units = {
   async states(services, signal) {
     const properties = '--property=Id,Type,ActiveState,SubState,ExecStop,Job,TriggeredBy'
-    return parseServiceStates(await runOrThrow(['systemctl', 'show', properties, '--', ...services], signal))
+    const states = parseServiceStates(await runOrThrow(['systemctl', 'show', properties, '--', ...services], signal))
+    return await Promise.all(states.map((state) => withLingeringProcesses(state, signal)))
   },
   async restart(services, signal) {
     await runOrThrow(['systemctl', 'try-restart', '--no-block', '--', ...services], signal)
   },
   exec: runInService,
   openGate,
+}
+
+/** A service that has left a process is still stopping, because that process may write. */
+async function withLingeringProcesses(state: ServiceState, signal: AbortSignal): Promise<ServiceState> {
+  if (!hasEnded(state.activeState)) return state
+  const group = await runOrThrow(['systemctl', 'show', '--value', '--property=ControlGroup', '--', state.name], signal)
+  if (group.trim() === '') return state
+  const manager = ['org.freedesktop.systemd1', '/org/freedesktop/systemd1', 'org.freedesktop.systemd1.Manager']
+  const processes = await runOrThrow(['busctl', 'call', ...manager, 'GetUnitProcesses', 's', state.name], signal)
+  return processes.trim() === 'a(sus) 0' ? state : { ...state, activeState: 'deactivating', subState: 'lingering' }
 }
 
 export const parseServiceStates = (output: string): readonly ServiceState[] =>

@@ -31,7 +31,20 @@ import type { UnitFailureReason } from './unit-reason.ts'
  */
 export function diagnose(unitName: string, text: string, runtime: UnitRuntimeState): UnitFailureReason | undefined {
   const subject: Subject = { name: unitName, text, lines: readUnitLines(unitName, text), runtime }
-  return fileReason(subject) ?? fencingReason(runtime) ?? missingDataReason(runtime) ?? stateReason(subject)
+  return (
+    fileReason(subject) ??
+    lingeringReason(subject) ??
+    fencingReason(runtime) ??
+    missingDataReason(runtime) ??
+    stateReason(subject)
+  )
+}
+
+function lingeringReason({ name, runtime: { lingering } }: Subject): UnitFailureReason | undefined {
+  if (lingering === undefined) return undefined
+  const processes = lingering.map(({ pid, program }) => `${program} (PID ${pid})`).join(', ')
+  const hint = `the unit waits until no process is left. To end them, on its machine: systemctl kill --signal=KILL ${name}`
+  return reason('lingering', `systemd has stopped it, and left running: ${processes}`, undefined, hint)
 }
 
 function missingDataReason({ missingData, activeState, job }: UnitRuntimeState): UnitFailureReason | undefined {
