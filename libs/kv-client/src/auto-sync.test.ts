@@ -13,7 +13,11 @@ function start(given: string, before?: string) {
   const endpoints = createEndpointPool([given], clock, random)
   const kept: string[] = []
   let listed: readonly string[] | undefined
-  const list = async () => listed ?? Promise.reject(new Error('away'))
+  const proxy: { url?: string } = {}
+  const list = async () => {
+    if (proxy.url !== undefined) endpoints.succeeded(proxy.url)
+    return listed ?? Promise.reject(new Error('away'))
+  }
   const keep = async (text: string) => void kept.push(text)
   const changed = createTrigger(clock)
   void autoSyncEndpoints({ endpoints, before, keep, list, changed, clock, random, log: silentLogger }, stop.signal)
@@ -23,15 +27,21 @@ function start(given: string, before?: string) {
     await clock.advance(30_000)
     return endpoints.inOrder()
   }
-  return { endpoints, kept, after }
+  return { endpoints, kept, after, proxy }
 }
 
 it('members come and go; an outage, an empty list and URLs without TLS change nothing', async () => {
   const { after, kept } = start(a)
   expect(await after([a, b])).toEqual([a, b])
   for (const members of [undefined, [], ['http://c:1', 'nonsense']]) expect(await after(members)).toEqual([a, b])
-  expect(await after([c])).toEqual([a, c])
+  expect(await after([c])).toEqual([c])
   expect(kept).toHaveLength(2)
+})
+
+it('a configured endpoint that is no member stays while it is the one that answers', async () => {
+  const { after, proxy } = start(a)
+  proxy.url = a
+  expect(await after([b])).toEqual([a, b])
 })
 
 it('the next run knows them before its first request, unless it is given another store', async () => {

@@ -1,6 +1,6 @@
 /**
- * Keeps a client's endpoints in sync with the store's membership, like etcd's auto-sync. The configured endpoints
- * always stay in use.
+ * Keeps a client's endpoints in sync with the store's membership, like etcd's auto-sync. A configured endpoint that is no
+ * member stays only if it is the one that answers, as a proxy does, or when no member answers.
  */
 
 import { getHeader, type HttpClient } from '@cluster/http'
@@ -35,11 +35,13 @@ export async function autoSyncEndpoints(options: FollowMembersOptions, signal: A
   const atStart = endpoints.all
   let kept = before
   while (!signal.aborted) {
+    const askedMs = clock.monotonicMs()
     // Ignore errors here: the requests that need the store report an outage.
     const members = usable(await list().catch(() => [])).toSorted()
     const text = renderSavedMembers(members, given)
+    const isKept = (url: string): boolean => members.includes(url) || endpoints.answeredAtMs(url) >= askedMs
     // The last list may be from a member that has turned out to be revoked, and that has named only itself.
-    endpoints.replace(members.length > 0 ? [...given, ...members] : [...endpoints.all, ...atStart])
+    endpoints.replace(members.length > 0 ? [...given.filter(isKept), ...members] : [...endpoints.all, ...atStart])
     if (members.length > 0 && text !== kept) {
       kept = text
       await keep(text).catch((error: unknown) =>

@@ -361,6 +361,18 @@ it('an only member that has gone back is shown its own statement by an agent, wh
   expect([await uses('m1'), recovered.fence.signal.aborted]).toEqual([true, false])
 })
 
+it.each([
+  ['stays with the members that have their quorum', false],
+  ['follows the recovered member if the others have no leader', true],
+])('after a recovery, an agent %s', async (_, isLeaderless) => {
+  const { start, startAgent, data } = await grow()
+  const { uses } = await startAgent(agent)
+  expect(await uses('m2')).toBe(true)
+  await start(m1, { ...structuredClone(data), members: ['m1'], branch: 'c+1' })
+  data.isLeaderless = isLeaderless
+  expect(await uses('m1')).toBe(isLeaderless)
+})
+
 it('an idle agent seldom reads the history, and the agents of an only member take turns at its statements', async () => {
   const { start, startAgent, send, clock, dialled, checked } = createNetwork()
   const data = founded()
