@@ -72,7 +72,7 @@ export function collectPackageFiles(
   }
   contents.set('usr/bin/fleet-data', { kind: 'link', to: '../lib/cluster/fleetd/fleet-data.cjs' })
 
-  for (const name of readdirSync(own).filter((one) => /\.(service|socket|path|mount)$/.test(one))) {
+  for (const name of readdirSync(own).filter((one) => /\.(service|socket|path|mount|slice)$/.test(one))) {
     add(`usr/lib/systemd/system/${name}`, readFileSync(join(own, name)))
   }
   for (const [path, to] of Object.entries(coreosNames)) contents.set(path, { kind: 'link', to })
@@ -81,6 +81,7 @@ export function collectPackageFiles(
   add(`${home}/names-setup`, readFileSync(join(own, 'names-setup')), true)
   add('usr/lib/sysusers.d/cluster.conf', readFileSync(join(own, 'sysusers.conf')))
   add('usr/lib/tmpfiles.d/cluster.conf', readFileSync(join(own, 'tmpfiles.conf')))
+  add('etc/needrestart/conf.d/cluster.conf', readFileSync(join(own, 'needrestart.conf')))
   add(`${home}/setup`, readFileSync(join(own, 'setup')), true)
   add(`${home}/etc/fleet/fleet.conf`, renderFleetConf(fleetd.options))
   add(`${home}/etc/kvd/kvd.env`, readFileSync(join(own, 'kvd.env')))
