@@ -27,6 +27,7 @@ const well: HostProbe = {
   askFleetd: async () => 3,
   joinedAddress: async () => undefined,
   publishedAddresses: async () => [],
+  brokenTunnels: async () => [],
   parseConfig: parseFleetConf,
   parseSavedMembers,
   trustFilesIn: resolveTrustDirectoryPaths,

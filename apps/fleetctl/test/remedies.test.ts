@@ -544,10 +544,19 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       when: 'fleetd has lost its connection to systemd',
       async cause(faulty) {
         ;(await startWeb(faulty)).disconnect()
-        await faulty.cluster.clock.advance(13_000)
+        await faulty.cluster.clock.advance(16_000)
       },
-      says: /m2 cannot report the states of its units.*\n {2}may not run: web.service/,
+      says: /m2 cannot run units: its systemd does not answer.*may not run: web.service/s,
       result: /agent round failed.*there is no bus/,
+    },
+    {
+      when: 'systemd hangs',
+      async cause(faulty) {
+        ;(await startWeb(faulty)).hang()
+        await faulty.cluster.clock.advance(16_000)
+      },
+      says: /m2 cannot run units: its systemd does not answer.*may not run: web.service/s,
+      result: /this machine cannot run units/,
     },
   ],
   machine: [

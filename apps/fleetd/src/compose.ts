@@ -29,6 +29,7 @@ import { readCapacity } from './capacity.ts'
 import { createClusterInfoReader } from './cluster-info.ts'
 import { type FleetdConfig, isMember, recordPath, rescheduleBrakePolicy } from './config.ts'
 import { chooseConsoleSite } from './console-site.ts'
+import { findUnwritableDirectory } from './disk-check.ts'
 import { createHealthProber } from './health-prober.ts'
 import { chooseLargeFiles } from './large-files.ts'
 import { type ActivatedSockets, chooseListeners, openActivatedSockets, serveApi } from './listeners.ts'
@@ -36,6 +37,7 @@ import { type MachineAddress, openMachineAddress } from './machine-address.ts'
 import { chooseMachineId, readHostId } from './machine-id.ts'
 import { openMachineKey } from './machine-key.ts'
 import { hasAgentRole } from './machine-role.ts'
+import { runObservers } from './observers.ts'
 import { openProcessSupervisor } from './process-units.ts'
 import { chooseBootId, chooseRebooter, rebootSettings, serveFleetLock } from './reboots.ts'
 import { createCheckpointFile, createDurableFile, createPrivateDurableFile } from './record-file.ts'
@@ -184,6 +186,7 @@ async function startFleetd(
       },
     },
     records: createCheckpointFile(recordPath(config)),
+    checkDisk: () => findUnwritableDirectory([dirname(recordPath(config)), fileSets]),
     fileSetStorage: createFileSetDirectory(fileSets),
     largeFiles: chooseLargeFiles(config, {
       machine: id,
@@ -245,6 +248,8 @@ async function startFleetd(
     config.overlay !== 'none' &&
     import('./overlay.ts').then(({ runOverlay }) => runOverlay(config, overlayOptions, signal))
   const trusted = certified?.run()
+  const observers =
+    'openSession' in units && runObservers({ fleet, kv, fleetPrefix: config.etcdKeyPrefix, units }, signal)
   if (config.unitManager !== 'process') {
     stopOrphanedContainers({ bootId, clock, log }, signal).catch((error: unknown) =>
       log.warn('containers that came back without their units cannot be ended', {
@@ -263,7 +268,7 @@ async function startFleetd(
       fleet.reconfigure({ ...(await readMachineDetails(again)), ...publishedAddress(address.current()) })
     },
     ended: Promise.race([
-      Promise.all([fleet.run(signal), alive, overlay, trusted, settled]).then(() => undefined),
+      Promise.all([fleet.run(signal), alive, overlay, observers, trusted, settled]).then(() => undefined),
       failed,
     ]),
   }

@@ -110,6 +110,7 @@ export type TestMachineOptions = {
           | 'audit'
           | 'authority'
           | 'certificates'
+          | 'checkDisk'
           | 'clusterInfo'
           | 'memberDialer'
           | 'meter'

@@ -59,7 +59,7 @@ export function toFleetSnapshot(
 function plannedMachine(machine: MachineDetails): Machine {
   const { id, metadata, apiMetadata, cordon, state, capacity } = machine
   const isDrained = cordon === 'draining' || state === 'draining' || state === 'shutting-down'
-  const isCordoned = isDrained || cordon !== undefined
+  const isCordoned = isDrained || cordon !== undefined || state === 'cordoned'
   return { id, metadata, apiMetadata, capacity, isCordoned, isDrained }
 }
 

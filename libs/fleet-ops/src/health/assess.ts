@@ -33,7 +33,9 @@ import {
   duplicateIdProblems,
   engineProblems,
   hostNameProblems,
+  memoryProblems,
   missingAddressProblems,
+  overlayProblems,
   shutdownProblems,
   staleMachineProblems,
 } from './machine-checks.ts'
@@ -115,6 +117,8 @@ const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => r
   versionProblems,
   brakeProblems,
   staleMachineProblems,
+  overlayProblems,
+  memoryProblems,
   cordonProblems,
   shutdownProblems,
   overcommitProblems,

@@ -1,5 +1,6 @@
 /** The checks of machines and of the engine. Pure. */
 
+import { findBrokenTunnels } from '@cluster/fleet-api'
 import { ipAddressScope } from '@cluster/prelude'
 import { indexMembersByName } from '../cluster/inventory.ts'
 import type { ClusterFacts } from './facts.ts'
@@ -111,17 +112,33 @@ export function hostNameProblems({ certificates, machines }: ClusterFacts): read
   })
 }
 
-/** Machines that are registered but cannot publish the states of their units. */
+/** Machines that are registered, but cannot run units or cannot publish their states. */
 export const staleMachineProblems = (
-  { anomalies }: ClusterFacts,
+  { anomalies, knownMachines }: ClusterFacts,
   units: readonly UnitHealth[],
 ): readonly ClusterProblem[] => {
   const unknown = units.filter(({ kind }) => kind === 'unknown')
-  return (anomalies?.staleMachines ?? []).map((id) => {
-    const names = unknown.filter(({ machineId }) => machineId === id).map(({ name }) => name)
-    return machineProblem({ code: 'stale', about: id, units: names })
+  const faults = new Map(knownMachines.flatMap(({ id, fault }) => (fault === undefined ? [] : [[id, fault] as const])))
+  return Array.from(new Set([...faults.keys(), ...(anomalies?.staleMachines ?? [])]), (id) => {
+    const subject = { about: id, units: unknown.filter(({ machineId }) => machineId === id).map(({ name }) => name) }
+    const fault = faults.get(id)
+    return machineProblem(
+      fault === undefined ? { code: 'stale', ...subject } : { code: 'cannot-run-units', fault, ...subject },
+    )
   })
 }
+
+/** Pairs of machines between which a probe of the overlay has failed. */
+export const overlayProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] =>
+  findBrokenTunnels(knownMachines).map((tunnel) =>
+    machineProblem({ code: 'overlay-unreachable', about: tunnel.from, tunnel }),
+  )
+
+/** Machines whose processes stall for lack of memory. */
+export const memoryProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] =>
+  knownMachines.flatMap(({ id, memoryPressure }) =>
+    memoryPressure ? machineProblem({ code: 'memory-pressure', about: id, ...memoryPressure }) : [],
+  )
 
 /** Machines that are kept out of the cluster because another live machine has their ID, as after cloning a disk. */
 export const duplicateIdProblems = ({ anomalies, machines }: ClusterFacts): readonly ClusterProblem[] =>

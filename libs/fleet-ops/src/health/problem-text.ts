@@ -1,5 +1,5 @@
 /** Gives each finding its kind, its message and its remedy. Pure. */
-import { addressLabel, describeInterruption, newMachineIdCommand } from '@cluster/fleet-api'
+import { addressLabel, describeBrokenTunnel, describeInterruption, newMachineIdCommand } from '@cluster/fleet-api'
 import { reachedLimitText } from '@cluster/scheduler/internal'
 import { renderAmount } from '@cluster/unit-file/internal'
 import { haltedRemedy, renderKeptGroups, renderUpdateFailure } from '../applications/outcome-text.ts'
@@ -222,6 +222,28 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
       const message = `${id} cannot report the states of its units: its fleetd cannot read systemd or use the store`
       const units = found.units.length === 0 ? [] : [`may not run: ${joinTruncated(found.units, namedUnitsMax)}`]
       return problemText(found.code, message, readLog(id), ...units)
+    }
+    case 'cannot-run-units': {
+      const { cause, detail, isLasting } = found.fault
+      const effect = isLasting
+        ? 'its units move to other machines'
+        : 'it gets no new units, and after a minute its units move'
+      const units = found.units.length === 0 ? [] : [`may not run: ${joinTruncated(found.units, namedUnitsMax)}`]
+      const why = cause === 'systemd' ? `its systemd does not answer (${detail})` : detail
+      return problemText('stale', `${id} cannot run units: ${why}`, readLog(id), effect, ...units)
+    }
+    case 'overlay-unreachable': {
+      const { message, cause, command } = describeBrokenTunnel(found.tunnel)
+      return problemText('unreachable', message, { text: `on ${id}`, command }, cause)
+    }
+    case 'memory-pressure': {
+      const { largest } = found
+      const culprit = largest
+        ? [
+            `${largest.unit} used most, ${Math.round(largest.bytes / 2 ** 20)} MiB; MemoryMax= in its [Service] sets a limit`,
+          ]
+        : []
+      return problemText('machine', `${id} is under memory pressure: its processes stall`, fleetctl('top'), ...culprit)
     }
     case 'duplicate-id': {
       const at = (ip: string | undefined) => `the one at ${ip || 'an unknown address'}`

@@ -1,9 +1,12 @@
 /** The problems that `fleetctl status` and fleetd's metrics report. */
 import type {
   ApplicationStatus,
+  BrokenTunnel,
   FleetReboot,
   FleetStoreMember,
   JobResult,
+  MachineFault,
+  MemoryPressure,
   UnitFailureReason,
   UnitStatusKind,
 } from '@cluster/fleet-api'
@@ -94,6 +97,9 @@ export type MachineFinding =
   | About<'too-old', { isAgent: boolean }>
   | About<'host-name-taken', { hostName: string | undefined }>
   | About<'stale', { units: readonly string[] }>
+  | About<'cannot-run-units', { fault: MachineFault; units: readonly string[] }>
+  | About<'overlay-unreachable', { tunnel: BrokenTunnel }>
+  | About<'memory-pressure', MemoryPressure>
   | About<'duplicate-id', { holderIp: string | undefined; otherIp: string }>
   | About<'reboot-failed', { detail: string }>
   | About<'reboot-overdue', Pick<FleetReboot, 'state' | 'waitsFor'>>

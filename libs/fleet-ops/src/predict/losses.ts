@@ -1,16 +1,22 @@
 /** What the loss of machines would do to the store, the engine, the brake and spares. */
-import { canAcknowledge, failureTolerance } from '@cluster/fleet-api'
+import { canAcknowledge, type FleetUnit, failureTolerance } from '@cluster/fleet-api'
 import { getOrCreate, groupBy } from '@cluster/prelude'
 import type { EngineTask } from '@cluster/scheduler'
 import { applyRescheduleBrake } from '@cluster/scheduler/internal'
+import { readAtMostOne } from '@cluster/unit-file/internal'
 import { findStoreMembers } from '../cluster/store-members.ts'
 import { type ClusterMirror, deriveOnce } from '../mirror/cluster-mirror.ts'
 import type { PredictedEffect } from './prediction.ts'
 
+/** The brake neither counts nor holds a unit with `AtMostOne=true`. */
+const isFenced = (unit: Pick<FleetUnit, 'name' | 'options'> | undefined): boolean =>
+  unit !== undefined && readAtMostOne(unit.name, unit.options) !== undefined
+
 function indexCluster({ units, knownMachines }: ClusterMirror) {
   const placed = [...units.values()].filter(({ machineId }) => machineId !== undefined)
   const movesFrom = new Map<string | undefined, number>()
-  for (const { cameFrom } of placed) movesFrom.set(cameFrom, (movesFrom.get(cameFrom) ?? 0) + 1)
+  for (const { cameFrom } of placed.filter((unit) => unit.cameFrom !== undefined && !isFenced(unit)))
+    movesFrom.set(cameFrom, (movesFrom.get(cameFrom) ?? 0) + 1)
   return {
     placedUnits: placed.length,
     movesFrom,
@@ -94,7 +100,7 @@ export function brakeEffect(
   tasks: readonly EngineTask[],
 ): PredictedEffect | undefined {
   const { brake, brakePolicy, nowMs } = cluster
-  const leaving = tasks.filter(({ machine }) => lost.includes(machine))
+  const leaving = tasks.filter(({ unit, machine }) => lost.includes(machine) && !isFenced(cluster.units.get(unit)))
   if (brakePolicy === 'off' || leaving.length === 0) return undefined
   if (brake?.kind === 'held') return { kind: 'brake-holds' }
   const { placedUnits, movesFrom, lostBefore } = deriveOnce(cluster, indexCluster)

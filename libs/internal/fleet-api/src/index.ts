@@ -15,6 +15,7 @@ export {
   resolversMax,
   revision as revisionSchema,
 } from './application-schema.ts'
+export { type BrokenTunnel, describeBrokenTunnel, findBrokenTunnels } from './broken-tunnels.ts'
 export { createFetchFleetClient, type FetchFleetClientOptions } from './browser.ts'
 export { createFleetClient, type FleetClient, type FleetClientOptions, type FleetLogQuery } from './client.ts'
 export { type ConnectFleetOptions, type ConnectionOptions, connectFleet } from './connect.ts'
@@ -104,7 +105,10 @@ export {
   type FleetUser,
   interruptionCause,
   type JobResult,
+  type MachineFault,
+  type MachineOverlay,
   type MachinePlacementVerdict,
+  type MemoryPressure,
   type MetadataChange,
   type OneTimeUnitCommand,
   type PlacementExplanation,

@@ -364,6 +364,39 @@ export const rebootFields = {
   units: withOpenApiDescription('The units that stay on it, and are down while it reboots', v.optional(stringArray)),
 }
 
+export const machineFault = wireObject({
+  cause: withOpenApiDescription(
+    '`systemd` does not answer, or a `disk` cannot be written',
+    v.picklist(['systemd', 'disk']),
+  ),
+  detail: v.string(),
+  isLasting: withWireName('lasting', optionalBoolean, 'It has lasted for a minute, so the machine is drained'),
+})
+
+/** Extension: why a machine that is up cannot run units, as it reports. It gets no new units. */
+export type MachineFault = DecodedValue<typeof machineFault>
+
+export const machineOverlay = wireObject({
+  subnet: v.string(),
+  unreached: withOpenApiDescription(
+    'Subnets from whose machines a probe has not come back through the tunnel, with its UDP port and the size that failed',
+    v.array(wireObject({ subnet: v.string(), port: v.number(), size: v.picklist(['any', 'full']) })),
+  ),
+})
+
+/** Extension: a machine's subnet in the overlay, and the result of its probes, as it reports. */
+export type MachineOverlay = DecodedValue<typeof machineOverlay>
+
+export const memoryPressure = wireObject({
+  largest: withOpenApiDescription(
+    'The unit that used most when the pressure began',
+    v.optional(wireObject({ unit: v.string(), bytes: v.number() })),
+  ),
+})
+
+/** Extension: present while the processes of a machine stall for lack of memory. */
+export type MemoryPressure = DecodedValue<typeof memoryPressure>
+
 export const knownMachine = wireObject({
   ...machineFields,
   allocated: withOpenApiDescription('What its units need of its capacity; absent if nothing', v.optional(amounts)),
@@ -378,9 +411,15 @@ export const knownMachine = wireObject({
   cordonedAtMs: optionalTime('When it was cordoned'),
   cordonedBy: withOpenApiDescription('The user who cordoned it', optionalString),
   downSinceMs: optionalTime('When it was found missing'),
+  fault: withOpenApiDescription('Why it cannot run units, although it is up', v.optional(machineFault)),
   bootId: withWireName('bootID', optionalString, 'Changes with every boot; absent while the machine is down'),
   isAwaited: withWireName('awaited', optionalBoolean, 'An agent that is not back since a restore; its units wait'),
   isEngineDisabled: withWireName('engineDisabled', optionalBoolean, 'A member with disable_engine'),
+  memoryPressure: withOpenApiDescription(
+    'Present while its processes stall for lack of memory',
+    v.optional(memoryPressure),
+  ),
+  overlay: withOpenApiDescription('Present if it is up and has an overlay with a tunnel', v.optional(machineOverlay)),
   overlayNeedsIpv4: withWireName('overlayNeedsIPv4', optionalBoolean, 'Its overlay is off, because it uses IPv6'),
   reboot: withOpenApiDescription('Its entry in GET reboots', v.optional(wireObject(rebootFields))),
   reportedIp: withWireName(

@@ -12,6 +12,7 @@ import type { Clock } from '@cluster/prelude'
 export type MemberHealthSource = {
   readonly list: () => Promise<readonly FleetStoreMember[]>
   readonly probeDisks?: (() => Promise<boolean>) | undefined
+  readonly gateways?: (() => readonly string[]) | undefined
 }
 
 /** A member reports a stall when a flush has taken five seconds. */

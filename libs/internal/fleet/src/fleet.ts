@@ -3,7 +3,7 @@
  * manager. Several instances in one process form a cluster, as in the tests.
  */
 
-import type { FleetClient } from '@cluster/fleet-api'
+import type { FleetClient, MachineOverlay, MemoryPressure } from '@cluster/fleet-api'
 import type { Handler } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
@@ -23,6 +23,7 @@ import { createRegistration } from './agent/registration.ts'
 import { createSystemdStateCache } from './agent/runtime-cache.ts'
 import type { SecretSetStorage } from './agent/secret-set-storage.ts'
 import { createSecretSets } from './agent/secret-sets.ts'
+import { createSelfCheck, type SelfCheckOptions } from './agent/self-check.ts'
 import { createStoreAccess } from './agent/store-access.ts'
 import { createAccessReader, createRegistryLoginLimiter } from './api/access.ts'
 import { createCachedClient } from './api/cached-client.ts'
@@ -49,6 +50,7 @@ import { createLargeFiles } from './large-files/large-files.ts'
 import type { LargeFileOptions } from './large-files/ports.ts'
 import { largeFilesPath } from './large-files/serve.ts'
 import { leaderControllers } from './leader/controllers.ts'
+import { watchLateness } from './leader/lateness.ts'
 import { needsExpiryOn } from './leader/leadership.ts'
 import { createNameMirror } from './name-mirror.ts'
 import { createObservedCluster, type ObservedCluster } from './observed-cluster.ts'
@@ -83,6 +85,10 @@ export type FleetMachine = {
   readonly localIp?: string | undefined
   /** Published for `fleetctl status`: the overlay network is configured, but the machine uses IPv6. */
   readonly overlayNeedsIpv4?: true | undefined
+  /** Published for `fleetctl status`. */
+  readonly overlay?: MachineOverlay | undefined
+  /** Published for `fleetctl status`. */
+  readonly memoryPressure?: MemoryPressure | undefined
   /** Published, so that fleetctl accepts it as the machine's name. */
   readonly hostName?: string | undefined
   readonly metadata: Readonly<Record<string, string>>
@@ -97,6 +103,7 @@ export type FleetOptions = Pick<
 > & {
   readonly kv: Kv
   readonly units: UnitManager
+  readonly checkDisk?: SelfCheckOptions['checkDisk']
   /** How many restores and recoveries precede the store; `undefined` while that is not known. */
   readonly storeGeneration?: (() => number | undefined) | undefined
   /** For a store without generations: its cluster ID, which a restore changes. */
@@ -213,10 +220,15 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const settings = { prefix: config.prefix, policy, version, agent, largeFileQuotaBytes }
   const workers = startWorker && createWorkerPool({ ...context, probePort: options.probePort, startWorker, settings })
   const store = storeAccess && { ...options.store, list: storeAccess.list, observer: here.machine }
+  const lateness: Controller = {
+    run: (signal) =>
+      watchLateness({ limitMs: (config.agentTtlSeconds * 1000) / 16, onLate: observed.losses.wasLate, clock }, signal),
+  }
   const controllers: readonly Controller[] = [
     ...agentControllers(context),
-    ...(config.engineDisabled ? [] : leaderControllers(context)),
+    ...(config.engineDisabled ? [] : [...leaderControllers(context), lateness]),
     context.eventWriter,
+    { run: context.selfCheck.run },
     ...(largeFiles?.controllers ?? []),
     ...(storeAccess === undefined ? [] : [{ run: storeAccess.run }]),
     ...(dialer && serve ? [{ run: (signal: AbortSignal) => keepLinks({ ...context, dialer, serve }, signal) }] : []),
@@ -312,15 +324,30 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const storeAccess =
     options.store &&
     createStoreAccess({ ...options.store, onChange: (): void => registration.refresh(), clock, random })
+  const selfCheck = createSelfCheck({
+    units,
+    checkDisk: options.checkDisk,
+    clock,
+    onChange(fault): void {
+      if (fault === undefined) log.info('this machine can run units again')
+      else
+        log.warn(`this machine cannot run units, and ${fault.isLasting ? 'is drained' : 'gets no new ones'}`, {
+          reason: fault.detail,
+        })
+      registration.refresh()
+    },
+  })
   const registration = createRegistration({
     ...shared,
     machine: () => {
-      const { publicIp, overlayNeedsIpv4, metadata, hostName, capacity } = machine()
+      const { publicIp, overlayNeedsIpv4, overlay, memoryPressure, metadata, hostName, capacity } = machine()
       const abilities = { engineDisabled, isAgent, seesSlice: seesSlice || undefined }
       return {
         id,
         publicIp,
         overlayNeedsIpv4,
+        overlay,
+        memoryPressure,
         metadata,
         version,
         clusterVersion: engineVersion,
@@ -328,6 +355,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
         capacity,
         recipient: age?.machineKey.recipient,
         unreached: storeAccess?.unreached(),
+        fault: selfCheck.fault(),
         ...boot,
         ...abilities,
       }
@@ -386,6 +414,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     observeAll: () => observe(),
     registration,
     storeAccess,
+    selfCheck,
     runtimeCache,
     checkpointer,
   }

@@ -18,6 +18,25 @@ describe('the loss of a machine', () => {
     expect(machines.wasWatched('m', 20_000)).toBe(false)
   })
 
+  it.each([
+    ['long before', [1000], 10_000],
+    ['shortly before', [9000], 15_000],
+    ['again while it waited', [9000, 14_000], 20_000],
+    ['all the time', Array.from({ length: 100 }, (_, second) => 1000 * second), 46_000],
+    ['only after the loss was confirmed', [12_000], 10_000],
+  ])('waits for a TTL without lateness, within a limit, if this process was late %s', (_, times, confirmedAtMs) => {
+    const machines = losses()
+    machines.vanished('m', { how: 'expired', atMs: 10_000, healthySinceMs: 0 })
+    for (const atMs of times) machines.wasLate(atMs - 500, atMs)
+    expect(machines.confirmedAtMs('m', 0)).toBe(confirmedAtMs)
+  })
+
+  it('after an outage of the store, also waits for a TTL without lateness', () => {
+    const machines = losses()
+    machines.wasLate(13_000, 14_000)
+    expect(machines.confirmedAtMs('m', 10_000)).toBe(20_000)
+  })
+
   it('is not decided while the store is away', () => {
     const machines = losses()
     machines.vanished('m', { how: 'expired', atMs: 10_000, healthySinceMs: undefined })

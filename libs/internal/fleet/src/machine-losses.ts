@@ -5,6 +5,9 @@
  * machine gets a short grace period to write it again. If it vanished during an outage or before this engine started,
  * it is lost after one full TTL with a healthy store, because a live machine registers again within that time. Source:
  * docs/rules/fleet.md trap 5.
+ *
+ * A process that is starved delays the heartbeats that it serves. So it also waits for one TTL in which it was on time
+ * itself, as in Lifeguard (Dadgar et al., 2018), but not for ever.
  */
 
 export type MachineLoss = {
@@ -13,28 +16,50 @@ export type MachineLoss = {
   readonly healthySinceMs: number | undefined
 }
 
+/** A leader that is always late must still replace the units of a dead machine. */
+const latenessTtlsMax = 6
+
 /**
  * @param ttlMs how long a machine's key lives without being written
  * @param deletedGraceMs how long a machine may take to write a deleted key again
  */
 export function createMachineLossDetector({ ttlMs, deletedGraceMs }: { ttlMs: number; deletedGraceMs: number }) {
   const losses = new Map<string, MachineLoss>()
+  let lateAtMs = Number.NEGATIVE_INFINITY
+  /** The losses that were confirmed before this process was last late. */
+  const settled = new Map<string, number>()
+  const afterLateness = (atMs: number): number =>
+    Math.max(atMs, Math.min(lateAtMs + ttlMs, atMs + latenessTtlsMax * ttlMs))
   /** The time from which a machine without a key counts as lost; `undefined` after a recent store outage. */
   const certainFromMs = (machine: string): number | undefined => {
     const loss = losses.get(machine)
     if (loss?.healthySinceMs === undefined || loss.atMs - loss.healthySinceMs < ttlMs) return undefined
-    return loss.how === 'expired' ? loss.atMs : loss.atMs + deletedGraceMs
+    return settled.get(machine) ?? afterLateness(loss.how === 'expired' ? loss.atMs : loss.atMs + deletedGraceMs)
   }
   /** A deleted key has its grace period even if a whole TTL since an outage ends sooner. */
   const afterOutageMs = (machine: string, healthySinceMs: number): number => {
     const loss = losses.get(machine)
-    return Math.max(healthySinceMs + ttlMs, loss?.how === 'deleted' ? loss.atMs + deletedGraceMs : 0)
+    return afterLateness(Math.max(healthySinceMs + ttlMs, loss?.how === 'deleted' ? loss.atMs + deletedGraceMs : 0))
   }
   return {
     vanished: (machine: string, loss: MachineLoss): void => void losses.set(machine, loss),
-    returned: (machine: string): void => void losses.delete(machine),
+    returned(machine: string): void {
+      losses.delete(machine)
+      settled.delete(machine)
+    },
+    /** A timer that was due at `dueMs` has fired only at `nowMs`. */
+    wasLate(dueMs: number, nowMs: number): void {
+      for (const machine of losses.keys()) {
+        const certainMs = certainFromMs(machine)
+        if (certainMs !== undefined && certainMs < dueMs) settled.set(machine, certainMs)
+      }
+      lateAtMs = nowMs
+    },
     /** Forgets when and how machines vanished, because the registry was read again and events may have been missed. */
-    resynced: (): void => losses.clear(),
+    resynced(): void {
+      losses.clear()
+      settled.clear()
+    },
     /**
      * The time at which the machine's loss is confirmed; `undefined` while the store is not healthy.
      * @param healthySinceMs since when the store has answered without a gap

@@ -124,6 +124,21 @@ it('a restarted fleetd that cannot shorten the deadline does not shorten the cla
   expect(await places(cluster, 40_000)).toEqual(['0', '', expect.stringMatching(/^[12]$/)])
 })
 
+it('the brake holds the other units of machines that are lost together, but not a fenced one', async () => {
+  await using cluster = await startCluster({ size: 4 })
+  await cluster.put(db, only)
+  const plain = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10].map((number) => `plain${number}.service`)
+  for (const name of plain) await cluster.put(name, sleepServiceText())
+  await cluster.clock.advance(10_000)
+  const [home = 0] = cluster.runsOn(db)
+  const lost = [home, (home + 1) % 4]
+  const before = plain.map(cluster.runsOn)
+  for (const at of lost) cluster.machine(at).kv.setUnavailable(true)
+  await cluster.clock.advance(40_000)
+  expect(cluster.runsOn(db).map((at) => lost.includes(at))).toEqual([false])
+  expect(plain.map(cluster.runsOn)).toEqual(before)
+})
+
 it('a long outage stops it and what is bound to it; both come back, and other units never notice', async () => {
   await using cluster = await running(only, 1)
   const { systemd } = cluster.machine(0)

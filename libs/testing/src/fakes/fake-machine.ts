@@ -96,7 +96,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
   }
   /** The stamps of timers. They survive a reboot and an unload. */
   const timerStamps = new Map<string, number>()
-  const bus = { isConnected: true }
+  const bus = { isConnected: true, hangs: false }
   /** The outcome of the pull of each image that a test has named. Other pulls succeed at once. */
   const pulls = new Map<string, () => Promise<string | undefined>>()
   const images = new Set<string>()

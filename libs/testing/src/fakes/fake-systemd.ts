@@ -79,6 +79,8 @@ export type FakeSystemd = {
   readonly addMachineUnit: (name: string, path: string) => void
   /** Disconnects D-Bus: every call throws `systemd/unavailable`. Units keep running. */
   readonly disconnect: () => void
+  /** systemd stops answering: `ping` and requests throw `systemd/timeout`, while `list` goes on. `reconnect` ends that. */
+  readonly hang: () => void
   /** Reconnects D-Bus: `changes` yields every unit name. */
   readonly reconnect: () => void
   /** Reboots the machine: no unit runs, and none is loaded because `/run` is a tmpfs. */
@@ -161,12 +163,15 @@ export function createFakeSystemd({
       machine.updateGraph()
       hub.announce([name])
     },
+    hang: () => {
+      bus.hangs = true
+    },
     disconnect: () => {
       bus.isConnected = false
       hub.announce(units.keys())
     },
     reconnect: () => {
-      bus.isConnected = true
+      Object.assign(bus, { isConnected: true, hangs: false })
       hub.announce(units.keys())
     },
     reboot: machine.reboot,

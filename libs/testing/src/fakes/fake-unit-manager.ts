@@ -49,6 +49,7 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     <Rest extends unknown[]>(verb: string, act: (machine: FakeMachine, name: string, ...rest: Rest) => unknown) =>
     async (name: string, ...rest: Rest): Promise<void> => {
       requireConnection()
+      if (bus.hangs) throw new SystemdError('systemd/timeout', 'no answer from systemd')
       requireManageableName(name)
       calls.push(`${verb} ${name}`)
       if ((faults.refuse.has(name) && verb !== 'unload') || (faults.refuseLoad.has(name) && verb === 'load')) {
@@ -97,6 +98,10 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     hasQueuedJob: async (name) => {
       requireConnection()
       return machine.jobs.of(name) !== undefined
+    },
+    ping: async () => {
+      requireConnection()
+      if (bus.hangs) throw new SystemdError('systemd/timeout', 'no answer from systemd')
     },
     setFencingDeadline: async (name, deadline) => {
       requireOpen()

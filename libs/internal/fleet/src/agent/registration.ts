@@ -73,8 +73,9 @@ export function createRegistration(options: RegistrationOptions) {
   const onRegistered: (() => void)[] = []
 
   const machine = (): MachineObject => {
-    const isStale = unpublishedSinceMs !== undefined && clock.monotonicMs() - unpublishedSinceMs > staleAfterMs
-    return { ...options.machine(), isStale: isStale || undefined, shutdown }
+    const self = options.machine()
+    const isUnpublished = unpublishedSinceMs !== undefined && clock.monotonicMs() - unpublishedSinceMs > staleAfterMs
+    return { ...self, isStale: isUnpublished || self.fault?.cause === 'systemd' || undefined, shutdown }
   }
 
   observed.onChange(({ keys }) => {

@@ -210,6 +210,8 @@ function unitsUpElsewhere({ wanted, runtimes, view, ownId }: AgentRoundInput): R
     if (view.units.get(unit)?.requirements.global !== false || staysUp(runtimes, unit)) continue
     for (const { machine: id, activeState } of view.states.get(unit)?.values() ?? []) {
       const machine = id === ownId ? undefined : view.machines.get(id)
+      // A machine whose systemd hangs cannot stop the unit, so it is waited for no more than one that is lost.
+      if (machine?.fault?.cause === 'systemd' && machine.fault.isLasting) continue
       if (machine !== undefined && activeState !== '' && !hasEnded(activeState)) found.set(unit, machine)
     }
   }

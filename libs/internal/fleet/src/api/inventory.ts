@@ -44,8 +44,10 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
     const stateOf = (): FleetKnownMachine['state'] => {
       if (live === undefined) return record?.isShutDown || reboot?.state === 'cleared' ? 'shut-down' : 'lost'
       if (live.shutdown !== undefined || reboot?.state === 'cleared') return 'shutting-down'
-      if (reboot?.state === 'leaving') return 'draining'
-      return cordon === 'draining' && !placed.has(id) && !hasUnitToStop(view, id) ? 'drained' : (cordon ?? 'up')
+      if (reboot?.state === 'leaving' || live.fault?.isLasting) return 'draining'
+      return cordon === 'draining' && !placed.has(id) && !hasUnitToStop(view, id)
+        ? 'drained'
+        : (cordon ?? (live.fault ? 'cordoned' : 'up'))
     }
     return {
       id,
@@ -61,6 +63,9 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       role: (live ?? record) && (isAgent ? 'agent' : 'member'),
       isEngineDisabled: (live?.engineDisabled && !isAgent) || undefined,
       reboot,
+      fault: live?.fault,
+      memoryPressure: live?.memoryPressure,
+      overlay: live?.overlay,
       bootId: live?.bootId,
       state: stateOf(),
       version,

@@ -1,5 +1,4 @@
 import type { Kv } from '@cluster/kv'
-import type { StoreMembers } from '../api/context.ts'
 import type { DaemonContext } from '../controller.ts'
 import type { MemberHealthSource } from '../disk-probe.ts'
 import type { EventWriter } from '../event-log/event-writer.ts'
@@ -22,7 +21,7 @@ export type CandidateContext = DaemonContext & {
   readonly vault?: Vault | undefined
   readonly audit?: ((entry: AuditEntry) => void) | undefined
   /** Asks each member of the store for its state. Absent if the store is embedded without peers. */
-  readonly storeMembers?: (MemberHealthSource & Pick<StoreMembers, 'gateways'>) | undefined
+  readonly storeMembers?: MemberHealthSource | undefined
   /** The event log in the store. */
   readonly eventWriter: EventWriter
 }

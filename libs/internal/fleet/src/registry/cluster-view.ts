@@ -129,16 +129,20 @@ export function toSchedulerState(view: ClusterView, unconfirmedMachines: readonl
   }
 }
 
+/** Whether units leave the machine within their budgets: by an operator's drain, for a reboot, or because of a fault. */
+export const isDraining = (machine: Pick<RegistryMachine, 'cordon' | 'isLeavingForReboot' | 'fault'>): boolean =>
+  machine.cordon?.drain === true || machine.isLeavingForReboot === true || machine.fault?.isLasting === true
+
 /** Converts a machine into the scheduler's form. A machine that is drained or shuts down is also cordoned. */
 export function toSchedulerMachine(machine: RegistryMachine): Machine {
-  const { id, effectiveMetadata, cordon, shutdown, isLeavingForReboot = false } = machine
+  const { id, effectiveMetadata, cordon, shutdown, fault } = machine
   return {
     id,
     metadata: effectiveMetadata,
     apiMetadata: machine.apiMetadata,
     capacity: machine.capacity,
-    isCordoned: cordon !== undefined || shutdown !== undefined || isLeavingForReboot,
-    isDrained: cordon?.drain === true || shutdown === 'draining' || isLeavingForReboot,
+    isCordoned: (cordon ?? shutdown ?? fault) !== undefined || isDraining(machine),
+    isDrained: isDraining(machine) || shutdown === 'draining',
   }
 }
 

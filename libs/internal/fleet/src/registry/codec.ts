@@ -4,7 +4,14 @@
  * fields. Source: docs/rules/fleet.md §4 "Unit state JSON", "Reading rules", "Old registries".
  */
 
-import type { AgentUnitReport, OneTimeUnitCommand, UnitFailureReason } from '@cluster/fleet-api'
+import type {
+  AgentUnitReport,
+  MachineFault,
+  MachineOverlay,
+  MemoryPressure,
+  OneTimeUnitCommand,
+  UnitFailureReason,
+} from '@cluster/fleet-api'
 import { agentUnitReportSchema, encodeWire } from '@cluster/fleet-api'
 import { renderGoJson } from '@cluster/go-text'
 import { map, ok, type Result } from '@cluster/prelude'
@@ -69,6 +76,10 @@ export type MachineObject = {
   readonly seesSlice?: true | undefined
   /** The machine cannot publish the states of its units, so those in the registry may be wrong. */
   readonly isStale?: true | undefined
+  /** Why the machine cannot run units. */
+  readonly fault?: MachineFault | undefined
+  readonly memoryPressure?: MemoryPressure | undefined
+  readonly overlay?: MachineOverlay | undefined
   /** The machine is shutting down. `announced`: it gets no new units. `draining`: its units move away, too. */
   readonly shutdown?: 'announced' | 'draining' | undefined
   /** What its units may take in all, in the units of `FleetSettings.needs`. Absent if its fleetd does not say. */
@@ -221,6 +232,9 @@ export const encodeMachine = (machine: MachineObject): string =>
     SeesSlice: machine.seesSlice,
     Shutdown: machine.shutdown,
     Stale: machine.isStale,
+    Fault: machine.fault,
+    MemoryPressure: machine.memoryPressure,
+    Overlay: machine.overlay,
     ClusterVersion: machine.clusterVersion,
     Capacity: machine.capacity,
     BootID: machine.bootId,
@@ -238,6 +252,15 @@ const unreachedMemberSchema = v.object({
   port: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)),
 })
 
+const subnetSchema = v.pipe(v.string(), v.regex(/^[\d.]{7,15}\/\d\d?$/))
+const unreachedSubnetSchema = v.object({
+  subnet: subnetSchema,
+  port: unreachedMemberSchema.entries.port,
+  size: v.picklist(['any', 'full']),
+})
+/** A machine publishes at most this many peers that it cannot reach through the overlay. */
+export const unreachedSubnetsMax = 3
+
 export const machineSchema = caseInsensitiveObjectSchema({
   id: requiredText('"ID" is missing or no text'),
   publicIp: sanitizedLineSchema,
@@ -249,6 +272,22 @@ export const machineSchema = caseInsensitiveObjectSchema({
   seesSlice: absentIfInvalid(v.literal(true)),
   shutdown: absentIfInvalid(v.picklist(['announced', 'draining'])),
   stale: absentIfInvalid(v.literal(true)),
+  fault: absentIfInvalid(
+    v.object({
+      cause: v.picklist(['systemd', 'disk']),
+      detail: sanitizedLineSchema,
+      isLasting: v.optional(v.boolean()),
+    }),
+  ),
+  memoryPressure: absentIfInvalid(
+    v.object({ largest: v.optional(v.object({ unit: sanitizedLineSchema, bytes: v.number() })) }),
+  ),
+  overlay: absentIfInvalid(
+    v.object({
+      subnet: subnetSchema,
+      unreached: v.pipe(v.array(unreachedSubnetSchema), v.maxLength(unreachedSubnetsMax)),
+    }),
+  ),
   clusterVersion: clusterVersionSchema,
   capacity: absentIfInvalid(v.record(v.string(), v.pipe(v.number(), v.safeInteger(), v.minValue(0)))),
   bootId: bootIdSchema,

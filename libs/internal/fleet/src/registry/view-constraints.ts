@@ -95,9 +95,8 @@ export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] =
   const isDrainedBySteps = (id: string): boolean => {
     const machine = machines.get(id)
     if (machine === undefined || machine.shutdown === 'draining') return false
-    return cordons.get(id)?.drain === true || machine.isLeavingForReboot === true
+    return cordons.get(id)?.drain === true || machine.isLeavingForReboot === true || machine.fault?.isLasting === true
   }
-  const holders = records.rebootSlots.get('')?.slots.map(({ machine }) => machine) ?? []
   const spares = groups.flatMap(({ spares = [] }) => spares)
   const avoid = requestedDestinations(view)
   const ofSpares = spares.flatMap((unit) => (avoid.length === 0 || units.get(unit)?.machine ? [] : { unit, avoid }))
@@ -109,7 +108,7 @@ export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] =
     dataCopies: listDataCopies(records, unusedHomes),
     lastDataMachineOf: (unit) => records.dataLocations.get(unit)?.machines.at(-1),
     moves: [...preferences(view), ...refused, ...ofSpares, ...steps, ...arrivals, ...more].map(withRefusals),
-    draining: new Set([...cordons.keys(), ...holders].filter(isDrainedBySteps)),
+    draining: new Set([...machines.keys()].filter(isDrainedBySteps)),
     spares,
     applicationOf: (unit) => records.owner.get(unit),
     isUp: (id) => machines.has(id),

@@ -1,7 +1,7 @@
 /** Checks a machine for the common causes of trouble in a cluster, and suggests a remedy for each. */
 
 import { dirname } from 'node:path'
-import { defaultConfigFile, isFleetApiError } from '@cluster/fleet-api'
+import { defaultConfigFile, describeBrokenTunnel, isFleetApiError } from '@cluster/fleet-api'
 import { pluralize } from '@cluster/fleet-ops/internal'
 import { isClusterError } from '@cluster/prelude'
 import { defaultSubnetFile, findBridgeOutsideSubnet, parseSubnetEnv } from '@cluster/subnet/internal'
@@ -21,6 +21,7 @@ export async function checkHost(probe: HostProbe): Promise<readonly HostCheckRes
     checkSelinux,
     checkDisk,
     checkOverlay,
+    checkTunnels,
     checkForwarding,
     checkTrustFiles,
     checkOwnStore,
@@ -164,4 +165,11 @@ async function checkFleetd({ askFleetd }: HostProbe): Promise<HostCheckResult> {
       ? 'see journalctl -u fleetd. After a start, fleetd answers only when most members of its store run'
       : 'fleetd needs its store; see systemctl status fleetd. As another user than root, you need the group fleet'
   return resultsAbout('fleetd').error(kind, machines.message, hint)
+}
+
+async function checkTunnels({ brokenTunnels }: HostProbe): Promise<readonly HostCheckResult[]> {
+  return (await brokenTunnels()).map((tunnel) => {
+    const { message, cause, command } = describeBrokenTunnel(tunnel)
+    return resultsAbout('overlay').error('overlay-unreachable', message, `${cause}. On ${tunnel.from}: ${command}`)
+  })
 }

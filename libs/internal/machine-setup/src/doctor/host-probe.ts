@@ -1,5 +1,7 @@
 /** The interface through which `fleetctl doctor` inspects a machine, and the results of its checks. */
+
 import type { NameServerStatus } from '@cluster/dns'
+import type { BrokenTunnel } from '@cluster/fleet-api'
 
 /** What can be wrong. tools/lab/e2e-install/doctor.e2e.test.ts types the remedy of each kind. */
 export type HostProblemKind =
@@ -24,6 +26,7 @@ export type HostProblemKind =
   | 'selinux'
   | 'disk-full'
   | 'bridge-outside-subnet'
+  | 'overlay-unreachable'
   | 'docker-blocks-podman'
   | 'not-root'
   | 'port-taken'
@@ -122,6 +125,8 @@ export type HostProbe = {
   readonly joinedAddress: (settings: { trustDir: string; peerAddress: string }) => Promise<JoinedNetwork | undefined>
   /** The address that names give for each machine that is up. Empty if the local fleetd does not answer. */
   readonly publishedAddresses: () => Promise<readonly { name: string; address: string; isLocal: boolean }[]>
+  /** The failed probes of the overlay from and to this machine, with host names in place of IDs. */
+  readonly brokenTunnels: () => Promise<readonly BrokenTunnel[]>
   /** Parses the text of fleet.conf into a lookup by key. */
   readonly parseConfig: (text: string) => (key: string) => string | undefined
   /** Paths of the certificate files in a `trust_dir`. */

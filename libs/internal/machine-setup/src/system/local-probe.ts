@@ -6,7 +6,13 @@ import { readFile, statfs } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { findInterfaceToward, hasHostAddress, isInSubnetOf, listInterfaceAddresses, nodeCommand } from '@cluster/daemon'
 import { nameServerAddress, nameServerName, statusName } from '@cluster/dns'
-import { connectFleet, defaultConfigFile, defaultEndpoint, type FleetClient } from '@cluster/fleet-api'
+import {
+  connectFleet,
+  defaultConfigFile,
+  defaultEndpoint,
+  type FleetClient,
+  findBrokenTunnels,
+} from '@cluster/fleet-api'
 import { type ClientTls, createHttpClient, type FetchRequest, getHeader } from '@cluster/http'
 import { findLocalStoreEndpoint, parseSavedMembers, resolveEndpoint } from '@cluster/kv-client/internal'
 import type { Clock, Handle } from '@cluster/prelude'
@@ -85,11 +91,18 @@ export const createLocalHostProbe = (options: LocalProbeOptions = {}): HostProbe
   },
   async publishedAddresses() {
     const machines = await orUndefined(withFleet(options, (fleet) => fleet.listMachines(options.signal)))
-    const conf = parseFleetConf((await orUndefined(readFile(defaultConfigFile, 'utf8'))) ?? '')
-    const ownId = conf('machine_id') || (await orUndefined(readFile('/etc/machine-id', 'utf8')))?.trim()
+    const ownId = await readOwnId()
     return (machines ?? []).flatMap(({ id, hostName, primaryIp }) =>
       primaryIp === '' ? [] : { name: hostName ?? id, address: primaryIp, isLocal: id === ownId },
     )
+  },
+  async brokenTunnels() {
+    const machines = (await orUndefined(withFleet(options, (fleet) => fleet.listKnownMachines(options.signal)))) ?? []
+    const ownId = await readOwnId()
+    const nameOf = (id: string): string => machines.find((machine) => machine.id === id)?.hostName ?? id
+    return findBrokenTunnels(machines)
+      .filter(({ from, to }) => from === ownId || to === ownId)
+      .map((tunnel) => ({ ...tunnel, from: nameOf(tunnel.from), to: nameOf(tunnel.to) }))
   },
   parseConfig: parseFleetConf,
   parseSavedMembers,
@@ -119,4 +132,9 @@ async function sendGet(request: FetchRequest, tls?: ClientTls): ReturnType<HostP
   } catch (error) {
     return asError(error)
   }
+}
+
+async function readOwnId(): Promise<string | undefined> {
+  const setting = parseFleetConf((await orUndefined(readFile(defaultConfigFile, 'utf8'))) ?? '')
+  return setting('machine_id') || (await orUndefined(readFile('/etc/machine-id', 'utf8')))?.trim()
 }

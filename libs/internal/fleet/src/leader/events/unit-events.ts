@@ -36,7 +36,7 @@ export function createUnitTracker(
     const step = records.steps.get(groupOf(unit))?.steps.find((each) => each.kind === 'move' && each.unit === unit)
     if (step !== undefined) return { kind: 'step', cause: step.cause }
     if (machine.isLeavingForReboot) return { kind: 'rebooting' }
-    return machine.cordon?.drain ? { kind: 'drained' } : undefined
+    return machine.cordon?.drain || machine.fault?.isLasting ? { kind: 'drained' } : undefined
   }
 
   const observePlacement = ({ view, atMs, isBaseline, emit }: Moment, unit: RegistryUnit, before?: UnitMemory) => {

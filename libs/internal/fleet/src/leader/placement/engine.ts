@@ -4,6 +4,7 @@
  */
 
 import type { EngineTask } from '@cluster/scheduler'
+import { readAtMostOne } from '@cluster/unit-file/internal'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { swapDataRecord } from '../../registry/key-client.ts'
 import { keyWakesWatcher } from '../../registry/keys.ts'
@@ -42,6 +43,7 @@ export function createEngine(
     const startedMs = clock.monotonicMs()
     const placed = held.look(view)
     const absent = absentMachines(leader, view, placed.on, startedMs)
+    const preview = () => held.preview(new Set(absent.unconfirmed))
     // Nothing is awaited before this, because the tracker must not have observed a later view.
     const verdict = brakes.evaluate({
       view,
@@ -49,11 +51,12 @@ export function createEngine(
       lost: absent.lost,
       placedUnits: placed.count,
       unitsOn: placed.on,
-      preview: () => held.preview(new Set(absent.unconfirmed)),
+      preview: () => preview().filter(({ unit }) => !isFenced(view, unit)),
     })
     for (const lost of verdict.letGo) events.machineAway({ machine: lost, units: placed.on.get(lost) ?? 0 })
     logBrake(verdict, view)
     const withheld = new Set([...absent.unconfirmed, ...verdict.withheld])
+    const fenced = evictionsOfFencedUnits(view, verdict.withheld, preview)
     lastVerdict = { atMs: startedMs, withheld }
     // Before all other writes: a full store refuses those, and only deletions make room.
     for (const garbage of garbageCollector.due(view, startedMs)) await removeGarbage(leader, garbage)
@@ -63,7 +66,9 @@ export function createEngine(
       planDataRecords(view, held.unitsWithSettings(), clock.nowMs()),
     )
     // A changed home triggers the next round, whose tasks build on it.
-    const tasks = hasChangedHomes ? [] : untilContestedData(view, await runYielding(held.plan(withheld)))
+    const tasks = hasChangedHomes
+      ? []
+      : [...fenced, ...untilContestedData(view, await runYielding(held.plan(withheld)))]
     const conflicted = new Set<string>()
     for (const task of tasks) {
       const homes = homesBeforeTask(view, task, held.unitByName(task.unit))
@@ -77,7 +82,8 @@ export function createEngine(
         if (conflictedBefore.has(what)) continue
         break
       }
-      if (task.kind === 'unschedule') brakes.moved(observed.view() ?? view, task.machine, clock.monotonicMs())
+      if (task.kind === 'unschedule' && !isFenced(view, task.unit))
+        brakes.moved(observed.view() ?? view, task.machine, clock.monotonicMs())
       events.engineTask(task)
       onTask(task)
     }
@@ -156,4 +162,19 @@ function absentMachines(context: LeaderContext, view: ClusterView, unitsOn: Plac
     }
   }
   return { unconfirmed, lost, lookAgainInMs }
+}
+
+/** A unit with `AtMostOne=true` stops on a machine that is cut off, so the brake neither counts nor holds it. */
+const isFenced = ({ units }: ClusterView, unit: string): boolean =>
+  readAtMostOne(unit, units.get(unit)?.options ?? []) !== undefined
+
+/** The tasks that take fenced units off the lost machines whose other units stay. */
+function evictionsOfFencedUnits(
+  view: ClusterView,
+  withheld: ReadonlySet<string>,
+  preview: () => readonly EngineTask[],
+) {
+  const isHeld = (unit: string, machine = ''): boolean => withheld.has(machine) && isFenced(view, unit)
+  if (withheld.size === 0 || ![...view.units.values()].some(({ name, machine }) => isHeld(name, machine))) return []
+  return preview().filter(({ kind, unit, machine }) => kind === 'unschedule' && isHeld(unit, machine))
 }

@@ -23,6 +23,7 @@ import {
 } from '@cluster/scheduler/internal'
 import {
   type ClusterView,
+  isDraining,
   placementsOfMissingUnits,
   toSchedulerMachine,
   toSchedulerState,
@@ -64,7 +65,7 @@ export function createIncrementalPlan(policy: Policy) {
   const updateConstraints = (now: ClusterView): void => {
     const { home, steps, refusals, rebootSlots } = now.records
     const before = constraints
-    const drains = now.cordons.size + rebootSlots.size
+    const drains = now.cordons.size + rebootSlots.size + Number([...now.machines.values()].some(isDraining))
     if (drains + withKeys.size + home.size + steps.size + refusals.size + before.size === 0) return
     constraints = deriveConstraints(now.units, placementFactsOf(now))
     for (const name of before.keys()) if (!constraints.has(name)) dirtyUnits.add(name)

@@ -10,6 +10,7 @@ import { matchGlob } from '@cluster/unit-file/internal'
 import { askedPauseOf, backupRecordOf } from '../../registry/backup-records.ts'
 import {
   type ClusterView,
+  isDraining,
   rebootSlotOf,
   toSchedulerMachine,
   unitStatesOnLiveMachines,
@@ -87,7 +88,7 @@ export function createObservation(input: ObservationInput): Observation {
     const { cordon, shutdown, isLeavingForReboot, effectiveMetadata: metadata, apiMetadata } = listed
     // The units of a machine that shuts down move without a step.
     return {
-      status: (cordon?.drain || isLeavingForReboot) && shutdown !== 'draining' ? 'draining' : 'up',
+      status: isDraining(listed) && shutdown !== 'draining' ? 'draining' : 'up',
       metadata,
       apiMetadata,
       isRebooting,
