@@ -100,6 +100,7 @@ export const needs = {
   traefik: fromCondaForge(15, 'traefik', 'traefik'),
   nomad: fromCondaForge(15, 'nomad', 'nomad'),
   ext4: fromDebian(5, ['mkfs.ext4'], ['e2fsprogs']),
+  qemu: fromDebian(30, ['qemu-system-x86_64', 'mkfs.ext4'], ['qemu-system-x86', 'e2fsprogs']),
   actionlint: fromCondaForge(15, 'actionlint', 'actionlint'),
   bun: fromNpm(10, 'bun', '1.5.0'),
   deno: fromNpm(10, 'deno', '2.9.6'),

@@ -104,6 +104,7 @@ export const systemSuites = [
     'documented-settings',
     'false-claims',
     'fencing',
+    'machine-faults',
     'forged-backup',
     'getting-started',
     'health',
@@ -239,6 +240,7 @@ export const systemSuites = [
   onEtcd(installed('fencing')),
   onEtcd(installed('false-claims')),
   { ...installed('moving-to-etcd'), needs: ['package', 'rootfs-containers', 'etcd35'] },
+  { ...installed('real-kernel'), needs: ['package', 'rootfs-plain', 'qemu'] },
   {
     // Some of these tests give a command only one second.
     name: 'etcd-e2e',

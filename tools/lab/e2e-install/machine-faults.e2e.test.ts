@@ -1,0 +1,95 @@
+/** A packaged member and an agent that stay registered, although a part of them fails. */
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { until } from '../src/until.ts'
+import { type GuideLab, openPackagedCluster } from './guide.ts'
+
+const [member, agent] = ['m1', 'm2']
+let cluster: GuideLab
+
+const eventually = (command: string, pattern: RegExp, timeoutMs = 60_000): Promise<string> =>
+  until(() => cluster.sh(member, `${command} 2>&1 || :`), {
+    what: `${command} prints ${pattern}`,
+    timeoutMs,
+    everyMs: 1000,
+    is: (text) => pattern.test(text),
+  })
+
+beforeAll(async () => {
+  cluster = await openPackagedCluster({ members: 1, agents: 1 })
+  await cluster.sh(
+    member,
+    `printf '[Service]\\nExecStart=/bin/sleep infinity\\nRestart=always\\n' > web.service
+    fleetctl cordon node1; fleetctl start web; fleetctl uncordon node1`,
+  )
+})
+afterAll(() => cluster?.[Symbol.asyncDispose]())
+
+it('a member that is starved does not take the units of a healthy agent', async () => {
+  const invocation = () => cluster.sh(agent, 'systemctl show --value --property=InvocationID web')
+  const before = await invocation()
+  await cluster.sh(
+    member,
+    `pid=$(systemctl show --value --property=MainPID fleetd)
+    for turn in $(seq 15); do kill -STOP $pid; sleep 1.3; kill -CONT $pid; sleep 0.05; done`,
+  )
+  await eventually('fleetctl status', /is well/)
+  expect(await cluster.sh(member, 'fleetctl events')).not.toMatch(/web.service.*node1/)
+  expect(await invocation()).toBe(before)
+})
+
+it.each([
+  ['is full', 'mount -t tmpfs -o size=4k none /var/lib/fleet/files', /node2 cannot run units: the disk of .* is full/],
+  ['is read-only', 'mount -t tmpfs -o ro none /var/lib/fleet/files', /node2 cannot run units: .* cannot be written/],
+])('status names an agent whose disk %s', async (_, mount, pattern) => {
+  const inFleetd = 'nsenter --mount --target $(systemctl show --value --property=MainPID fleetd)'
+  await cluster.sh(agent, `mkdir -p /var/lib/fleet/files; ${inFleetd} ${mount}`)
+  await eventually('fleetctl status', pattern)
+  await cluster.sh(agent, `${inFleetd} umount /var/lib/fleet/files`)
+  await eventually('fleetctl status', /is well/)
+})
+
+it.each([
+  [
+    'drops its port',
+    'udp dport 8472 drop',
+    /node. cannot reach node. through the overlay \(UDP port 8472\)/,
+    'open UDP port 8472',
+  ],
+  [
+    'drops large packets',
+    'udp dport 8472 ip length gt 1300 drop',
+    /only small packets get from node. to node./,
+    'lower the MTU',
+  ],
+])('status, doctor and flanneld check name a firewall that %s', async (_, rule, problem, remedy) => {
+  await cluster.sh(
+    member,
+    `kvctl set /coreos.com/network/config '{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan"}}'`,
+  )
+  for (const machine of [member, agent])
+    await cluster.sh(machine, 'echo FLANNELD_IFACE=host0 >> /etc/flanneld.env; systemctl start flanneld')
+  await eventually('flanneld check 172.30.0.12', /answer +ok/)
+  await cluster.sh(
+    agent,
+    `nft add table fault; nft 'add chain fault in { type filter hook input priority -10; }'; nft add rule fault in ${rule}`,
+  )
+  const [, host = '', command = ''] =
+    /on (\w+): (flanneld check \S+)/.exec(await eventually('fleetctl status', problem)) ?? []
+  await eventually('fleetctl doctor', problem)
+  expect(await cluster.sh(host.replace('node', 'm'), `! ${command} 2>&1`)).toContain(remedy)
+  await cluster.sh(agent, 'nft delete table fault')
+  await eventually('fleetctl status', /is well/)
+})
+
+it('status names an agent whose systemd hangs, and its units move', async () => {
+  // Only a process outside the machine can stop its PID 1.
+  const pid = Number(/\d+/.exec(cluster.lab.pathInto(agent, '/'))?.[0])
+  process.kill(pid, 'SIGSTOP')
+  try {
+    await eventually('fleetctl status', /node2 cannot run units: its systemd does not answer/)
+    await eventually('systemctl is-active web', /^active/, 150_000)
+  } finally {
+    process.kill(pid, 'SIGCONT')
+  }
+  await eventually('fleetctl status', /is well/)
+})
