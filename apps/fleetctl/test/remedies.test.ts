@@ -938,7 +938,7 @@ it('status and engine name the pause of a move to another store at once, and do 
 
 it.each([
   ['999', 'fleetctl cluster migrate --finish'],
-  ['998', 'fleetctl token create --store'],
+  ['997', 'fleetctl token create --store'],
 ])(
   'during a move (%s), status does not take a machine that may use the other store for lost',
   async (version, command) => {

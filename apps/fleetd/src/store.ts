@@ -73,7 +73,8 @@ async function connectStore(config: FleetdConfig, options: StoreOptions): Promis
     members: {
       list: listMembers,
       restoredAtMs: config.trustDir === '' ? undefined : restoredAtMs,
-      probeDisks: () => writeProbe(kv, config.etcdKeyPrefix),
+      // An agent may not write the probe.
+      probeDisks: config.trustDir === '' ? () => writeProbe(kv, config.etcdKeyPrefix) : undefined,
     },
     upstream: { endpoints: kv.endpoints, tls, guard },
     failed: new Promise(() => undefined),

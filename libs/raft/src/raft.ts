@@ -68,7 +68,7 @@ export type RaftStatus = {
   /** The number of messages that were dropped because they were addressed to another member, or had term 0. */
   readonly misdirected: number
   /** The index of a committed entry that differs from the leader's. The member then takes no entries and no snapshot. */
-  readonly divergedAt?: number | undefined
+  readonly divergedIndex?: number | undefined
   /** The leader's replication progress for each other member; empty on other members. */
   readonly peers: readonly {
     readonly member: MemberId
@@ -100,7 +100,7 @@ export class Raft {
   /** The pause that the leader has announced, if its latest message was a heartbeat with one. */
   #pauseTicks: number | undefined
   #misdirected = 0
-  #divergedAt: number | undefined
+  #divergedIndex: number | undefined
   /** Local reads that were forwarded to the leader and await its answer. */
   readonly #forwardedReads = new ReadQueue()
   #nextRead: number
@@ -558,9 +558,9 @@ export class Raft {
   #handleAppendEntries({ from, previousIndex, previousTerm, entries, commit }: AppendEntries): void {
     const log = this.#log
     if (previousIndex <= log.committed)
-      this.#divergedAt ??= this.#findCommittedConflict(previousIndex, previousTerm, entries)
+      this.#divergedIndex ??= this.#findCommittedConflict(previousIndex, previousTerm, entries)
     // Taking the leader's entries would mix two histories.
-    if (this.#divergedAt !== undefined) return
+    if (this.#divergedIndex !== undefined) return
     if (previousIndex < log.committed) {
       this.#accept(from, log.committed)
     } else if (log.termAt(previousIndex) === previousTerm) {
@@ -612,7 +612,7 @@ export class Raft {
     const log = this.#log
     const { index, term } = snapshot
     // Install one snapshot at a time; the leader retries afterwards (docs/rules/raft.md §6.8).
-    if (this.#installing !== undefined || this.#divergedAt !== undefined) return
+    if (this.#installing !== undefined || this.#divergedIndex !== undefined) return
     if (log.termAt(index) === term) {
       log.commitTo(index)
     } else if (index > log.committed) {
@@ -770,7 +770,7 @@ export class Raft {
       durable,
       configuration: this.#members.configuration,
       misdirected: this.#misdirected,
-      divergedAt: this.#divergedAt,
+      divergedIndex: this.#divergedIndex,
       peers: peers.map(({ member, match, state, isActive }) => ({ member, match, state, isActive })),
     }
   }

@@ -315,6 +315,6 @@ it.each([
     const entries = [{ index: 2, term: 2, kind: 'command', data: command(1) }] as const
     answersOf(follower, { ...append, term: 2, previousIndex: 1, previousTerm: 1, entries })
     expect(answersOf(follower, { ...append, term: 3, ...conflict })).toEqual([])
-    expect(follower.raft.status).toMatchObject({ divergedAt: 2, lastIndex: 2 })
+    expect(follower.raft.status).toMatchObject({ divergedIndex: 2, lastIndex: 2 })
   },
 )

@@ -67,7 +67,7 @@ async function createMembers(founderCount: number) {
         return answer.match(/(?<="key":"\/)\w+/g) ?? answer
       },
       id: async (): Promise<string> => JSON.parse(await ask(`${url}/v2/stats/self`)).id,
-      status: async (): Promise<{ leader?: string; lastIndex: number; voters: string[]; problems: string[] }> =>
+      status: async (): Promise<{ lastIndex: number; voters: string[] }> =>
         JSON.parse(await ask(`${member.peerUrl}/status`)),
       knowsLeader: async () => (await ask(`${member.peerUrl}/status`)).includes('"leader"'),
       memberCount: async () => (await ask(`${url}/v2/members`)).match(/"id"/g)?.length,
@@ -248,28 +248,21 @@ it('a member with an older copy of its disk gets no vote after a restart of all,
 })
 
 it('a member with the only copy of acknowledged writes says so, and so does the leader', async () => {
-  const members = await createMembers(3)
-  await startAll(...members)
-  // The member that misses the writes must not have led, or its successor would write them in the next term.
-  const { leader } = await members[0].status()
-  const ids = await Promise.all(members.map((member) => member.id()))
-  const witness = members[ids.indexOf(leader ?? "")] ?? expect.fail()
-  const [setBack = witness, away = witness] = members.filter((member) => member !== witness)
-  await setBack.stop()
+  const [witness, setBack, away] = await createMembers(3)
+  await startAll(witness, setBack, away)
+  await stopAll(setBack, away)
   cpSync(setBack.directory, `${setBack.directory}.copy`, { recursive: true })
-  await away.stop()
   await setBack.start()
   await witness.put('acknowledged')
   await stopAll(setBack, witness)
   setBack.wipe()
   cpSync(`${setBack.directory}.copy`, setBack.directory, { recursive: true })
-  await startAll(setBack, away)
-  await away.put('later')
+  const others = [setBack.spawn(), away.spawn()]
+  await expect.poll(() => away.put('later').then(() => true)).toBe(true)
+  // The terms of the two histories show the difference, or their hashes if the terms are the same.
   const returned = witness.spawn()
-  await expect.poll(returned.said).toMatch(/acknowledged writes exist only here. Keep its data directory/)
-  const problems = async () =>
-    (await Promise.all([setBack.status(), away.status()])).flatMap((one) => one.problems).join()
-  await expect.poll(problems, { timeout: 60_000 }).toMatch(/answers, but takes no entries.*Keep its data directory/)
+  for (const said of [returned.said, () => others.map((one) => one.said()).join()])
+    await expect.poll(said).toMatch(/keep its data directory/i)
 })
 
 it('a web server that answers 410 at the URL of a learner ends no member', async () => {

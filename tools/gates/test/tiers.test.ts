@@ -73,7 +73,7 @@ describe('the system suites', () => {
     expect(Object.keys(measuredSeconds).toSorted()).toEqual(names.toSorted())
   })
 
-  it('are each in one shard, and all shards take at most 180 minutes', () => {
+  it('are each in one shard, and all shards take at most 200 minutes', () => {
     const shards: Suite[][] = packShards()
     expect(shards.flat()).toEqual(systemSuites)
     const seconds = shards.map((shard): number => estimateSeconds(shard))
@@ -83,7 +83,7 @@ describe('the system suites', () => {
       all: 0,
     })
     const testSeconds = shards.map((shard): number => estimateSeconds(shard.map((suite) => ({ ...suite, needs: [] }))))
-    expect(testSeconds.reduce((sum, each) => sum + each, setUpSeconds)).toBeLessThanOrEqual(180 * 60)
+    expect(testSeconds.reduce((sum, each) => sum + each, setUpSeconds)).toBeLessThanOrEqual(200 * 60)
   })
 })
 

@@ -28,7 +28,7 @@ async function cutPower(): Promise<void> {
 const untilServing = (secret: string) => eventually('cat /run/shop', new RegExp(`^${secret} 3000000\\s*$`))
 
 it('a power cut right after "cluster init" leaves a cluster', async () => {
-  await machine.sh('fleetctl cluster init 127.0.0.1')
+  await machine.sh('fleetctl cluster init 127.0.0.1; systemctl enable --now fleetd')
   await cutPower()
   await eventually('fleetctl list-machines', /node1|11111111/)
 })

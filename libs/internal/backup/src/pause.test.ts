@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { runOrThrow } from './adapters/command.ts'
 import { systemdUnits } from './adapters/systemd.ts'
-import { waitUntilStarted, waitUntilStoppable } from './pause.ts'
+import { areWritersDown, waitUntilStarted, waitUntilStoppable } from './pause.ts'
 import type { DataContext } from './ports.ts'
 
 vi.mock('./adapters/command.ts')
@@ -36,4 +36,15 @@ it('the pause waits for the job of a timer, and says so while that job runs', as
   const onJob = vi.fn()
   await waitUntilStoppable(context, () => [], onJob)
   expect([looks(), onJob.mock.calls.length]).toEqual([4, 3])
+})
+
+it.each([
+  ['a(sus) 1 "/system.slice/db.service" 7 "db"', false],
+  ['a(sus) 0', true],
+])('a writer that has ended is down only if no process of it is left: %s', async (processes, isDown) => {
+  const { context } = withRunningJob('')
+  vi.mocked(runOrThrow).mockImplementation(async ([program]) =>
+    program === 'busctl' ? processes : 'Id=dump.service\nActiveState=failed\nControlGroup=/system.slice/dump.service\n',
+  )
+  expect(await areWritersDown(context)).toBe(isDown)
 })

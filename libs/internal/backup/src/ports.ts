@@ -117,6 +117,8 @@ export type ServiceState = {
   readonly hasQueuedJob: boolean
   /** Whether a timer, path or socket starts it. */
   readonly isTriggered: boolean
+  /** systemd keeps the control group of a service that has ended only while a process is left in it. */
+  readonly hasControlGroup?: true | undefined
 }
 
 export type GateRequest = {

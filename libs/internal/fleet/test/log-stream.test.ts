@@ -153,7 +153,7 @@ it('a machine that is down is reported as a gap, and the others are read', async
   await world.powerOff(2)
   await world.settle()
   const { messages, gaps } = await read(world, { unit: 'web@.service' })
-  expect([messages(), gaps()]).toEqual([['here'], [expect.stringContaining('it is down')]])
+  expect([messages(), gaps()]).toEqual([['here'], [expect.stringContaining('it may be down')]])
 })
 
 it('the gap of a machine that a unit has left is marked', async () => {

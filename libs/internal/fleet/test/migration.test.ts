@@ -199,7 +199,7 @@ it('if the last copy fails the engines of the old store go on', async () => {
   await copyStoreKeys(there)
   const switching = switchStore(there)
   await cluster.clock.advance(1000)
-  expect(await cluster.value('engine/version')).toBe('998')
+  expect(await cluster.value('engine/version')).toBe('997')
   to.setUnavailable(true)
   await expect(during(cluster, switching)).rejects.toMatchObject({ code: 'kv/unavailable' })
   await cluster.put('new.service', sleepServiceText())
@@ -260,9 +260,9 @@ it('if the old store is lost in the last copy, the failure says how its engines 
     hint: expect.stringContaining('--finish NEW OLD'),
   })
   cluster.store.setUnavailable(false)
-  expect(await cluster.value('engine/version')).toBe('998')
+  expect(await cluster.value('engine/version')).toBe('997')
   expect(await finishMigration(back, false)).toEqual({ kind: 'finished', leftBehind: [] })
-  expect(await cluster.value('engine/version')).not.toBe('998')
+  expect(await cluster.value('engine/version')).not.toBe('997')
 })
 
 /** A connection that is cut for good at its Nth request: whoever asks then is dead, and cleans up nothing. */

@@ -7,7 +7,13 @@ import type { Handler, V3Context } from './context.ts'
 
 const blobBytes = 32 * 1024
 
-export function createSnapshotHandler({ replica, store, timers, linearize }: V3Context): Handler<'snapshot'> {
+export function createSnapshotHandler({
+  replica,
+  store,
+  timers,
+  linearize,
+  authorize,
+}: V3Context): Handler<'snapshot'> {
   let openCount = 0
 
   /** An open snapshot keeps compacted revisions in memory, so a client that stops reading loses it. */
@@ -22,12 +28,14 @@ export function createSnapshotHandler({ replica, store, timers, linearize }: V3C
       })
     })
 
-  return async ({ send, drained, signal }) => {
+  return async (call) => {
+    const { send, drained, signal } = call
     if (openCount >= serverLimits.snapshotStreamsMax) throw etcdError('tooManyRequests')
     openCount += 1
     try {
       // Unlike etcd: the snapshot of a member that is cut off would lack acknowledged writes (etcd issue 14412).
       await linearize()
+      authorize(call, { kind: 'method', name: 'snapshot' })
       const stores = { store: replica.store, mvcc: store, index: replica.appliedIndex, term: replica.appliedTerm }
       for (const { bytes, remainingBytes } of encodeSnapshotFile(stores)) {
         for (let at = 0; at < bytes.length; at += blobBytes) {

@@ -72,7 +72,7 @@ const rows: Row[] = [
   ['defragment', 'root', 'local', {}],
   ['hash', 'root', 'local', {}],
   ['hashKv', 'root', 'local', { revision: 2 }],
-  ['snapshot', 'root', 'local', {}],
+  ['snapshot', 'root', 'majority', {}],
   ['moveLeader', 'root', 'local', { targetId: 0x8e9e05c52164694dn }],
   ['downgrade', 'root', 'local', { action: 'CANCEL' }],
   ['authEnable', 'root', 'majority', {}],

@@ -93,7 +93,9 @@ export class StateHashChecker {
       throw new ReplicaError(
         'replica/wrong-state',
         `the state of member ${self} differs from that of the majority after entry ${own.index}`,
-        { hint: 'keep a copy of its data directory for a bug report, then replace it by a new member' },
+        {
+          hint: 'keep its data directory, which may have writes that the others lack, then replace it by a new member',
+        },
       )
     }
     const differing = known.filter(({ value }) => value !== own.value).map(({ member }) => member)

@@ -170,11 +170,11 @@ export class ConsensusHealth {
   #findings(peerFindings: ProblemsByTopic): ProblemsByTopic {
     const { raft, ticks } = this.#context
     const { oldestWriteTick = ticks(), fetchingIndex, snapshotRecipients } = this.#inspect()
-    const { configuration, lastIndex, divergedAt } = raft.status
+    const { configuration, lastIndex, divergedIndex } = raft.status
     const found = { ...peerFindings }
-    if (divergedAt !== undefined)
+    if (divergedIndex !== undefined)
       found['diverged'] =
-        `the history of this member differs from the leader's at entry ${divergedAt}: acknowledged writes exist only here. ${keepDirectory}`
+        `the history of this member differs from the leader's at entry ${divergedIndex}: acknowledged writes exist only here. ${keepDirectory}`
     for (const member of this.#findStuckFollowers())
       found[`stuck ${member}`] =
         `member ${member} answers, but takes no entries: its history may differ, so read its log. ${keepDirectory}`

@@ -9,7 +9,7 @@ import { runOrThrow } from './command.ts'
 
 export const systemdUnits: Units = {
   async states(services, signal) {
-    const properties = '--property=Id,Type,ActiveState,SubState,ExecStop,Job,TriggeredBy'
+    const properties = '--property=Id,Type,ActiveState,SubState,ExecStop,Job,TriggeredBy,ControlGroup'
     const states = parseServiceStates(await runOrThrow(['systemctl', 'show', properties, '--', ...services], signal))
     return await Promise.all(states.map((state) => withLingeringProcesses(state, signal)))
   },
@@ -22,9 +22,7 @@ export const systemdUnits: Units = {
 
 /** A service that has left a process is still stopping, because that process may write. */
 async function withLingeringProcesses(state: ServiceState, signal: AbortSignal): Promise<ServiceState> {
-  if (!hasEnded(state.activeState)) return state
-  const group = await runOrThrow(['systemctl', 'show', '--value', '--property=ControlGroup', '--', state.name], signal)
-  if (group.trim() === '') return state
+  if (!hasEnded(state.activeState) || state.hasControlGroup !== true) return state
   const manager = ['org.freedesktop.systemd1', '/org/freedesktop/systemd1', 'org.freedesktop.systemd1.Manager']
   const processes = await runOrThrow(['busctl', 'call', ...manager, 'GetUnitProcesses', 's', state.name], signal)
   return processes.trim() === 'a(sus) 0' ? state : { ...state, activeState: 'deactivating', subState: 'lingering' }
@@ -45,6 +43,7 @@ export const parseServiceStates = (output: string): readonly ServiceState[] =>
         hasExecStop: read('ExecStop') !== '',
         hasQueuedJob: read('Job') !== '',
         isTriggered: read('TriggeredBy') !== '',
+        hasControlGroup: read('ControlGroup') !== '' || undefined,
       }
     })
 

@@ -36,7 +36,7 @@ it('a repeated switch that fails leaves the old engines paused', async () => {
   const failure = switchStore(stores).catch((error: unknown) => error)
   await stores.clock.advance(62_000)
   expect(await failure).toMatchObject({ code: 'fleet/migration-failed' })
-  expect((await stores.from.get(keyspace.engineVersion))?.value).toBe('998')
+  expect((await stores.from.get(keyspace.engineVersion))?.value).toBe('997')
 })
 
 it('a copy is not overwritten once a machine uses it', async () => {

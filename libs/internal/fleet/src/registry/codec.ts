@@ -413,7 +413,7 @@ export const baseEngineVersion = 1
  * Higher than any real engine version, so that all engines pause. `migration` marks the store to which a cluster is
  * moving, and `moved` the store that it has left.
  */
-export const pausingEngineVersions = { migration: 999, moved: 998 } as const
+export const pausingEngineVersions = { migration: 999, moved: 997 } as const
 
 /** Why an engine version that is too high pauses the engines. */
 export const pauseCauseOf = (version: number): 'migration' | 'moved' | 'other' =>

@@ -177,7 +177,7 @@ export class V3Endpoint {
   open<Name extends EtcdMethodName>(
     method: Name,
     { onResponse, onEnd }: StreamListener<Name>,
-    { stallMsMax = 0, requiresLeader = false } = {},
+    { stallMsMax = 0, requiresLeader = false, onOutput = (): void => undefined } = {},
   ): ClientStream<Name> {
     const { request: requestType, response: responseType, path } = codecsOf(method)
     const handler = this.#findHandler(path)
@@ -200,6 +200,7 @@ export class V3Endpoint {
     }
     const send = (bytes: Uint8Array): boolean => {
       if (!this.#open.has(stream)) return true
+      onOutput()
       const sent = { sizeBytes: bytes.length, isStalled: stall !== undefined }
       check(() => onResponse(this.#received(method, responseType.decode(bytes)), sent))
       mayStall()
@@ -207,6 +208,7 @@ export class V3Endpoint {
     }
     const metadata = (name: string) => (name === 'hasleader' && requiresLeader ? 'true' : undefined)
     const drained = (): Promise<void> => {
+      onOutput()
       // A snapshot here is smaller than one of its messages, so the server has sent nothing when it waits.
       if (method === 'snapshot') mayStall()
       return stall ?? Promise.resolve()

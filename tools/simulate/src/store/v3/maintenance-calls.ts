@@ -34,15 +34,30 @@ function describe({ store, mvcc, index, term }: StoresAtEntry): Readonly<Record<
 export async function saveSnapshot(endpoint: V3Endpoint): Promise<SavedSnapshot | undefined> {
   const { name, world, history, replica } = endpoint
   if (endpoint.isPaused) return undefined
-  const { store, v3, appliedIndex: index, appliedTerm: term } = replica
-  history.mvcc.observe(v3.store)
-  const [expected, { revision }] = [describe({ store, mvcc: v3.store, index, term }), v3.store]
-  const storeIndex = store.index
+  const { v3 } = replica
+  const readState = () => {
+    const { store, appliedIndex: index, appliedTerm: term } = replica
+    history.mvcc.observe(v3.store)
+    return {
+      expected: describe({ store, mvcc: v3.store, index, term }),
+      revision: v3.store.revision,
+      storeIndex: store.index,
+    }
+  }
+  let begun: ReturnType<typeof readState> | undefined
+  const onOutput = (): void => {
+    begun ??= readState()
+  }
   const blobs: Uint8Array[] = []
   const how = await new Promise((onEnd) => {
-    endpoint.open('snapshot', { onResponse: ({ blob }) => blobs.push(Buffer.from(blob)), onEnd }, { stallMsMax: 400 })
+    endpoint.open(
+      'snapshot',
+      { onResponse: ({ blob }) => blobs.push(Buffer.from(blob)), onEnd },
+      { stallMsMax: 400, onOutput },
+    )
   })
-  if (how !== 'completed') return undefined
+  if (how !== 'completed' || begun === undefined) return undefined
+  const { expected, revision, storeIndex } = begun
   if (v3.store.compactRevision > revision) world.reach('a compaction passes a snapshot that is being saved')
   const file = Buffer.concat(blobs)
   const read = (position: number, length: number): Buffer => Buffer.from(file.subarray(position, position + length))
