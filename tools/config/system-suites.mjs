@@ -240,7 +240,7 @@ export const systemSuites = [
   onEtcd(installed('fencing')),
   onEtcd(installed('false-claims')),
   { ...installed('moving-to-etcd'), needs: ['package', 'rootfs-containers', 'etcd35'] },
-  { ...installed('real-kernel'), needs: ['package', 'rootfs-plain', 'qemu'] },
+  { ...installed('real-kernel'), needs: ['package', 'rootfs-plain', 'qemu'], isExclusive: true },
   {
     // Some of these tests give a command only one second.
     name: 'etcd-e2e',

@@ -20,6 +20,8 @@ async function checkDirectory(path: string): Promise<string | undefined> {
     return files > 0 && ffree === 0 ? `the disk of ${path} has no inode left` : undefined
   } catch (error) {
     if (errnoOf(error) === 'ENOENT' && path !== dirname(path)) return await checkDirectory(dirname(path))
+    // A fleetd without root may never have had this directory, and runs the units that need none.
+    if (errnoOf(error) === 'EACCES') return undefined
     return `${path} cannot be written (${errnoOf(error)})`
   }
 }

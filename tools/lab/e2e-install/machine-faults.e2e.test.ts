@@ -68,7 +68,7 @@ it.each([
   )
   for (const machine of [member, agent])
     await cluster.sh(machine, 'echo FLANNELD_IFACE=host0 >> /etc/flanneld.env; systemctl start flanneld')
-  await eventually('flanneld check 172.30.0.12', /answer +ok/)
+  await eventually('flanneld check 172.30.0.12', /answer\s+ok/)
   await cluster.sh(
     agent,
     `nft add table fault; nft 'add chain fault in { type filter hook input priority -10; }'; nft add rule fault in ${rule}`,

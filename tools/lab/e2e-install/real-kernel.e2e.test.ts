@@ -52,7 +52,7 @@ fleetctl apply --yes shop`)
 it('a power cut right after "secret set" leaves the new value', async () => {
   await machine.sh('printf two | fleetctl secret set --yes shop/word')
   await cutPower()
-  await eventually('fleetctl restart web > /dev/null; cat /run/shop', /^two /)
+  await untilServing('two')
 })
 
 it('after a reboot, the application returns by itself', async () => {
