@@ -146,3 +146,32 @@ it('a process that stays is killed when its machine is cut off, before another m
   ).finally(() => cluster.lab.restore(machine))
   await expectNoOverlap('patient')
 })
+
+it.each([
+  ['parent', 'KillMode=process', 'fleetctl restart parent'],
+  ['slow', 'SendSIGKILL=no', 'fleetctl restart slow'],
+  ['crashing', 'KillMode=process', 'systemctl kill --kill-who=main --signal=KILL crashing'],
+])('%s: with %s, the next run after "%s" waits for the child that stays', async (name, setting, command) => {
+  await untilStatus(/4 machines/)
+  const withChild = `ExecStart=/bin/sh -c "(trap '' TERM; timeout -s KILL 12 sh /home/witness ${name}) & exec sleep infinity"`
+  await start(name, 'ExecStart=', withChild.replaceAll("'", "'\\''"), setting, 'TimeoutStopSec=1', 'Restart=always')
+  await untilRunning(name, machines)
+  await cluster.sh((await readRuns(name))[0]?.machine ?? '', command)
+  await until(() => readRuns(name), { what: 'a second run', is: (runs) => runs.length === 2 })
+  await expectNoOverlap(name)
+})
+
+it('when a machine whose systemd hangs is cut off, the unit ends there before another machine starts it', async () => {
+  await placeOn('m4')
+  // Only a process outside the machine can stop its PID 1.
+  const pid = Number(/\d+/.exec(cluster.lab.pathInto('m4', '/'))?.[0])
+  await cluster.lab.cut('m4')
+  process.kill(pid, 'SIGSTOP')
+  try {
+    await untilRunning('ledger', ['m1', 'm2', 'm3'])
+  } finally {
+    process.kill(pid, 'SIGCONT')
+    await cluster.lab.restore('m4')
+  }
+  await expectNoOverlap('ledger')
+})

@@ -81,9 +81,7 @@ export type DbusUnitManager = ProbingUnitManager & {
 const pingTimeoutMs = 10_000
 
 const exclusiveServices = (files: readonly UnitDirectoryEntry[]): ReadonlySet<string> =>
-  new Set(
-    files.flatMap(({ name, atMostOne, hasData }) => (name.endsWith('.service') && (atMostOne || hasData) ? name : [])),
-  )
+  new Set(files.flatMap(({ name, isExclusive }) => (isExclusive ? name : [])))
 
 /**
  * Connects to systemd and opens the unit directory. If the connection is lost later, the manager reconnects in the

@@ -21,10 +21,12 @@ const [past, future] = [-100, 3_600_000]
 /** The unit is still stopping when the guard first asks. A sleep lasts until the permit has ended. */
 const programs = {
   systemctl:
-    'if [ $1 != show ]; then echo "systemctl $*" >> calls; elif [ -e slept ]; then echo dead; else echo stop; fi',
+    'if [ $1 != show ]; then echo "systemctl $*" >> calls; elif [ $3 = --property=ControlGroup ]; then echo /db; elif [ -e slept ]; then echo dead; else echo stop; fi',
   docker: 'echo "docker $*" >> calls',
   busctl: `if [ -e lingers ] && ! grep -q KILL calls; then echo 'a(sus) 1'; else echo 'a(sus) 0'; fi`,
-  sleep: '[ ! -e slept ] || kill $PPID; touch slept; sed -i "s/^[0-9]*/0/" "$INSTANCE"',
+  find: 'echo "find $1" >> calls; echo 99999999',
+  sleep:
+    '[ ! -e slept.$PPID ] && [ ! -e lingers ] || kill $PPID; touch slept slept.$PPID; sed -i "s/^[0-9]*/0/" "$INSTANCE"',
 }
 
 async function loadUnit(lines = '') {
@@ -102,6 +104,22 @@ it('the guard exits when the permit ends, and records that until the next start'
   expect(guards.stateOf(name)).toEqual({ graceMs: 10_000, wasInterrupted: true })
   guards.clear(name)
   expect(guards.stateOf(name)?.wasInterrupted).toBe(false)
+})
+
+it('the guard kills the control group by itself if systemd does not end the guard', async () => {
+  const { run, permit, calls } = await loadUnit()
+  permit(past, past)
+  expect(run('ExecStart')).toBe(1)
+  await expect.poll(calls).toEqual(expect.arrayContaining(['docker kill ledger', 'find /sys/fs/cgroup/db']))
+})
+
+it.each([
+  ['KillMode=process', true],
+  ['KillMode=none', true],
+  ['SendSIGKILL=no', true],
+  ['KillMode=process\nKillMode=mixed', false],
+])('with %j, a start waits for the processes of the previous run: %s', async (lines, waits) => {
+  expect((await loadUnit(`[Service]\n${lines}\n`)).installed.includes('After=fleet-barrier@')).toBe(waits)
 })
 
 it('the guard kills nothing within the stop timeout', async () => {

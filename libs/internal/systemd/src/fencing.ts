@@ -20,6 +20,7 @@ import {
   trustedClient,
   type UnitRuntimeState,
 } from '@cluster/unit-manager'
+import { barrierUnit } from './process-barrier.ts'
 
 export type FencingGuards = ReturnType<typeof createFencingGuards>
 
@@ -30,7 +31,7 @@ export function withFencingGuard(name: string, text: string): string {
 }
 
 /** The instance name of a unit's fencing guard service: readable, unique, and within systemd's length limit. */
-const instanceOf = (name: string): string =>
+export const instanceOf = (name: string): string =>
   `${name.replace(/[^\w.-]/g, '_').slice(0, 100)}-${createHash('sha256').update(name).digest('hex').slice(0, 12)}`
 
 /** Keeps the fencing deadlines of `AtMostOne=true` units as files in `folder`. Writes throw `systemd/directory`. */
@@ -56,13 +57,14 @@ export function createFencingGuards(folder: string, clock: Clock, isConfined: (n
 
   return {
     /**
-     * Writes the script and template unit of the guard service that enforces `AtMostOne=` deadlines. The caller links it.
+     * Writes the script, and the template unit of the guard that enforces `AtMostOne=` deadlines or of the barrier that waits
+     * for processes. The caller links it.
      */
-    install(): { readonly name: string; readonly path: string } {
+    install(kind: 'permit' | 'barrier' = 'permit'): { readonly name: string; readonly path: string } {
       write('guard.sh', guardScript)
       chmodSync(folder, 0o711)
-      const name = 'fleet-permit@.service'
-      return { name, path: write(name, guardUnit(folder)) }
+      const name = `fleet-${kind}@.service`
+      return { name, path: write(name, kind === 'permit' ? guardUnit(folder) : barrierUnit(folder)) }
     },
     /** Sets the unit's `AtMostOne=` settings. Pass `undefined` if it has none or was unloaded. */
     define(name: string, rules: AtMostOneSettings | undefined): void {
@@ -128,6 +130,17 @@ has_processes() {
     [ "$(busctl \${MANAGERPID:+--user} call org.freedesktop.systemd1 /org/freedesktop/systemd1 \\
       org.freedesktop.systemd1.Manager GetUnitProcesses s "$unit" 2> /dev/null)" != 'a(sus) 0' ]
 }
+kill_containers() { for one in $containers; do "\${one%:*}" kill "\${one#*:}" > /dev/null 2>&1 & done; }
+# A systemd that hangs neither stops the unit nor runs "finish". One that works ends this loop with the guard.
+kill_without_systemd() {
+  until group=$(manager show --value --property=ControlGroup) && [ -n "$group" ]; do sleep 0.2; done
+  while read_deadline; do
+    if is_before "$kill_at"; then sleep "$((left / 100)).$((left / 10 % 10))$((left % 10))"; continue; fi
+    kill_containers
+    kill -KILL $(find "/sys/fs/cgroup$group" "/sys/fs/cgroup/systemd$group" -name cgroup.procs -exec cat {} +)
+    sleep 0.2
+  done
+}
 interrupt() {
   echo "<4>$1"
   true > "$deadline_file.interrupted"
@@ -135,11 +148,20 @@ interrupt() {
 }
 
 case $1 in
+barrier)
+  unit=$2
+  unit=$(manager show --value --property=WantedBy)
+  # The start of a unit that runs changes nothing, and must not wait.
+  while case $(manager show --value --property=SubState) in dead* | failed* | auto-restart*) has_processes ;; *) false ;; esac
+  do sleep 0.5; done
+  ;;
 admit)
   read_deadline && is_before "$stop_at" || interrupt "The unit has no permit to run on this machine."
   rm -f "$deadline_file.interrupted"
   ;;
 watch)
+  read_deadline || exit 0
+  kill_without_systemd > /dev/null 2>&1 &
   while read_deadline; do
     is_before "$stop_at" || interrupt "Stopping $unit: fleetd has not renewed its permit."
     if [ "$left" -ge 100 ]; then sleep 1; else sleep "0.$((left / 10))$((left % 10))"; fi
@@ -156,7 +178,7 @@ finish)
     auto-restart*) break ;;
     esac
     if ! is_before "$kill_at"; then
-      for one in $containers; do "\${one%:*}" kill "\${one#*:}" > /dev/null 2>&1 & done
+      kill_containers
       manager kill --signal=KILL 2> /dev/null
     fi
     sleep 0.2

@@ -17,8 +17,9 @@ import {
   unitNameTakenError,
 } from '@cluster/unit-manager'
 import { type DataGuards, withDataGuard } from './data-guards.ts'
-import { type FencingGuards, withFencingGuard } from './fencing.ts'
+import { type FencingGuards, instanceOf, withFencingGuard } from './fencing.ts'
 import type { UnitNameConflictChecker } from './name-conflicts.ts'
+import { needsProcessBarrier, withProcessBarrier } from './process-barrier.ts'
 import { createImagePuller } from './pull-images.ts'
 import { managerCallForUnit } from './systemd-bus.ts'
 import type { SystemdClient } from './systemd-client.ts'
@@ -80,17 +81,25 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
 
   /** Writes a unit file. With `AtMostOne=true`, it gets `BindsTo=` on the service that enforces its deadline. */
   async function write(name: string, given: string): Promise<void> {
-    const text = await guardData(name, given)
+    const text = await guardData(name, await addBarrier(name, given))
     const rules = readAtMostOneFromText(name, given)
-    if (rules !== undefined) {
-      const template = guards.install()
-      await enable(template.name, template.path, '')
-      isStale = true
-    }
+    if (rules !== undefined) await linkTemplate('permit')
     // When its permit has ended, the unit must stop at once, without a drain.
     if (rules === undefined) await directory.write(name, text)
     else await directory.write(name, withFencingGuard(name, text), guards.markOf(name))
     guards.define(name, rules)
+  }
+
+  async function linkTemplate(kind: 'permit' | 'barrier'): Promise<void> {
+    const template = guards.install(kind)
+    await enable(template.name, template.path, '')
+    isStale = true
+  }
+
+  async function addBarrier(name: string, text: string): Promise<string> {
+    if (!needsProcessBarrier(name, readOptionsOrEmpty(text))) return text
+    await linkTemplate('barrier')
+    return withProcessBarrier(instanceOf(name), text)
   }
 
   /** Links the guard of a service with data, and gives the text that depends on it. */

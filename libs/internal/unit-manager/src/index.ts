@@ -38,6 +38,7 @@ export {
 export type { UnitFailureReason } from './diagnose/unit-reason.ts'
 export { isDrainCommand } from './drain.ts'
 export { SystemdError, type SystemdErrorCode, unitNameTakenError } from './errors.ts'
+export { isExclusiveService } from './exclusive.ts'
 export {
   describeExecProbe,
   describeExecTimeout,

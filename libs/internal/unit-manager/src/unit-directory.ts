@@ -12,7 +12,6 @@ import type { Logger } from '@cluster/prelude'
 import { errnoOf, messageOf } from '@cluster/prelude'
 import {
   type AtMostOneSettings,
-  describeUnit,
   findNamedContainers,
   hashRenderedUnit,
   readAtMostOne,
@@ -25,6 +24,7 @@ import { stripLocalUnitEdits, withContainerCleanup } from './container-cleanup.t
 import { withContainerDns } from './container-dns.ts'
 import { withDrain } from './drain.ts'
 import { SystemdError } from './errors.ts'
+import { isExclusiveService } from './exclusive.ts'
 import { requireManageableName, unitNameProblem, unitTypeOf } from './manageable-name.ts'
 import { createPortAllocator } from './port-allocator.ts'
 import type { UnitRuntimeState } from './unit-manager.ts'
@@ -36,8 +36,8 @@ export type UnitDirectoryEntry = {
   readonly hash: string | undefined
   readonly problem?: string
   readonly atMostOne?: AtMostOneSettings | undefined
-  /** Whether it has data that no second run may open. */
-  readonly hasData?: true | undefined
+  /** As `isExclusiveService` decides. */
+  readonly isExclusive?: true | undefined
   /** The container that the file runs with `--rm`. Absent if the file confines the unit: root runs nothing that it names. */
   readonly ephemeralContainer?: { readonly client: string; readonly name: string } | undefined
   /** What the file says about serving clients; absent if the unit has neither ports nor a health check. */
@@ -103,7 +103,7 @@ export async function openUnitDirectory(path: string, log: Logger) {
         name,
         hash: hashRenderedUnit(own),
         atMostOne: readAtMostOne(name, options.value),
-        hasData: settings.sticky || describeUnit({ name, options: options.value }).data.keys.length > 0 || undefined,
+        isExclusive: isExclusiveService(name, options.value) || undefined,
         ephemeralContainer: container && !isConfined(options.value) ? container : undefined,
       }
       return Object.keys(serving).length === 0 ? entry : { ...entry, serving }
