@@ -37,7 +37,7 @@ it.each(faults)(
     await using world = await start()
     const before = await world.placedOn(1)
     begin(world)
-    await world.clock.advance(20_000)
+    await world.clock.advance(26_000)
     expect(await world.known(1)).toMatchObject({ state: 'cordoned', fault: { cause } })
     await world.commit(
       ['a', 'b', 'c'].map((name) => service(`${name}.service`, 'v1')),

@@ -2,7 +2,7 @@
 
 import type { Clock } from '@cluster/prelude'
 import type { UnitEvaluation } from '@cluster/unit-file'
-import type { FleetSettings } from '@cluster/unit-file/internal'
+import { type FleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import {
   countStart,
   createFencer,
@@ -11,6 +11,7 @@ import {
   describeCondition,
   hasEnded,
   isCleanMainExit,
+  isExclusiveService,
   type LoadableUnit,
   nextCalendarTime,
   nextElapse,
@@ -29,6 +30,7 @@ import {
   unitTypeOf,
 } from '@cluster/unit-manager'
 import { createFakeDataGuard } from './fake-disk.ts'
+import { createFakeHang } from './fake-hang.ts'
 import type { FakeHost, FakeProcess } from './fake-host.ts'
 
 export type FakeUnit = {
@@ -54,6 +56,8 @@ export type FakeUnit = {
   nextElapseMs?: number | undefined
   /** The main process, if the host runs it, and the settings of its start. */
   main?: { readonly process: FakeProcess; readonly rules: ServiceLifecycleSettings } | undefined
+  /** The main process of an earlier run, which `SendSIGKILL=no` has left. */
+  lingering?: { readonly process: FakeProcess; readonly pid: number; onGone?: () => void } | undefined
   previousRun?: UnitRuntimeState['previousRun']
   starts?: StartCount | undefined
   /** Cancels the timeout of the current substate. */
@@ -96,7 +100,8 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
   }
   /** The stamps of timers. They survive a reboot and an unload. */
   const timerStamps = new Map<string, number>()
-  const bus = { isConnected: true, hangs: false }
+  const bus = { isConnected: true }
+  const hang = createFakeHang(clock)
   /** The outcome of the pull of each image that a test has named. Other pulls succeed at once. */
   const pulls = new Map<string, () => Promise<string | undefined>>()
   const images = new Set<string>()
@@ -131,13 +136,34 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
 
   const fencer = createFencer({
     clock,
-    hasEnded: (name) => hasEnded(requireUnit(name).activeState),
-    stop: (name) => {
-      jobs.ask(name, 'stop')
-      if (isDraining(requireUnit(name))) terminate(name, requireUnit(name))
-    },
-    kill: (name) => end(name, requireUnit(name), { kind: 'killed', signal: 9 }),
+    hasEnded: (name) => hasEnded(requireUnit(name).activeState) && requireUnit(name).lingering === undefined,
+    stop: (name) =>
+      hang.whenRunning(() => {
+        const unit = units.get(name)
+        if (unit === undefined) return
+        jobs.ask(name, 'stop')
+        if (isDraining(unit)) terminate(name, unit)
+      }),
+    kill: (name) => exitProcess(name, requireUnit(name), { kind: 'killed', signal: 9 }),
   })
+
+  /** The process of a unit ends. A systemd that hangs learns of that later. */
+  function exitProcess(name: string, unit: FakeUnit, exit: UnitExit): void {
+    const { main, lingering } = unit
+    if (lingering !== undefined) {
+      unit.lingering = undefined
+      lingering.process.onEnded?.()
+      hang.whenRunning(() => units.get(name) === unit && lingering.onGone?.())
+      hub.announce([name])
+      return void wakeStopWaiters()
+    }
+    if (hang.frozenStates() !== undefined && main !== undefined) {
+      main.process.onEnded?.()
+      unit.main = { ...main, process: { terminate: () => undefined } }
+    }
+    const zombie = unit.main
+    hang.whenRunning(() => units.get(name) === unit && unit.main === zombie && end(name, unit, exit))
+  }
 
   function change(name: string, unit: FakeUnit, to: Partial<FakeUnit>): void {
     const was = unit.activeState
@@ -160,7 +186,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     if (ms === Number.POSITIVE_INFINITY) return
     unit.timeout = new AbortController()
     const { signal } = unit.timeout
-    void clock.sleep(ms, signal).then(() => signal.aborted || act())
+    void clock.sleep(ms, signal).then(() => hang.whenRunning(() => signal.aborted || act()))
   }
 
   /** As in systemd, a timer does not elapse while its unit runs. */
@@ -208,6 +234,12 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
   function launch(name: string, unit: FakeUnit, restarts = 0): void {
     const definition = unit.read?.definition
     if (definition === undefined) return void jobs.finish(name, 'invalid')
+    // As the barrier of the real manager does, the start job waits for the process of the previous run.
+    if (unit.lingering !== undefined && isExclusiveService(name, readOptionsOrEmpty(unit.file.text))) {
+      const job = jobs.of(name)
+      unit.lingering.onGone = () => jobs.of(name) === job && launch(name, unit, restarts)
+      return
+    }
     if (!fencer.admit(name) || !dataGuard.admit(name)) return void jobs.finish(name, 'dependency')
     const unmet = [...definition.conditions, ...definition.asserts].find(
       ({ parameter, negate }) => hasPath(parameter) === negate,
@@ -240,7 +272,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     if (definition.kind !== 'service') return undefined
     const { commands, rules } = definition.service
     const exit = (how: UnitExit): void => {
-      if (unit.main !== undefined && unit.main.process === process) end(name, unit, how)
+      if (process !== undefined && (unit.main ?? unit.lingering)?.process === process) exitProcess(name, unit, how)
     }
     const text = unit.startedText ?? ''
     const process = host?.spawn({ unit: name, argv: commands.ExecStart[0]?.argv ?? [], text, exit })
@@ -253,7 +285,12 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     const result = unit.result !== 'success' || isCleanMainExit(rules, exit) ? unit.result : failure
     Object.assign(unit, { main: undefined, mainPid: undefined, result, exit })
     process.onEnded?.()
-    const { wasStopped, invocationId } = unit
+    conclude(name, unit, rules, exit)
+  }
+
+  /** Ends a run with the unit's `result`. */
+  function conclude(name: string, unit: FakeUnit, rules: ServiceLifecycleSettings, exit: UnitExit | undefined): void {
+    const { wasStopped, invocationId, result } = unit
     if (!wasStopped && result === 'success' && rules.remainAfterExit)
       return void change(name, unit, { activeState: 'active', subState: 'exited' })
     // systemd also passes through the final state before `auto-restart`, which ends jobs and stops bound units.
@@ -309,9 +346,10 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     const drains = settings.drainMs > 0 && unitTypeOf(name) === 'service' && unit.activeState === 'active'
     if (!drains || fencer.stateOf(name)?.wasInterrupted === true) return void terminate(name, unit)
     change(name, unit, { activeState: 'deactivating', subState: 'stop' })
-    void clock.sleep(settings.drainMs).then(() => {
+    const endDrain = (): void => {
       if (units.get(name)?.invocationId === invocationId && isDraining(unit)) terminate(name, unit)
-    })
+    }
+    void clock.sleep(settings.drainMs).then(() => hang.whenRunning(endDrain))
   }
 
   /** Sends the stop signal. */
@@ -323,7 +361,10 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     // The unit managers add `DrainSec=` to `TimeoutStopSec=`.
     setStateTimeout(unit, main.rules.stopTimeoutMs + unit.settings.drainMs, () => {
       unit.result = 'timeout'
-      end(name, unit, { kind: 'killed', signal: 9 })
+      if (main.rules.sendSigkill || unit.main !== main) return end(name, unit, { kind: 'killed', signal: 9 })
+      unit.lingering = { process: main.process, pid: unit.mainPid ?? 0 }
+      Object.assign(unit, { main: undefined, mainPid: undefined })
+      conclude(name, unit, main.rules, undefined)
     })
     main.process.terminate()
   }
@@ -333,7 +374,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     const name = `pause-${++invocations}.service`
     pauses.set(name, { names, activeState: 'active', onStopped })
     updateGraph()
-    jobs.ask(name, 'restart')
+    hang.whenRunning(() => pauses.has(name) && jobs.ask(name, 'restart'))
     return () => {
       pauses.delete(name)
       updateGraph()
@@ -350,10 +391,11 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     updateGraph()
     for (const [name, unit] of before) {
       unit.timeout?.abort('reboot')
-      unit.main?.process.onEnded?.()
-      unit.main = undefined
+      ;(unit.main ?? unit.lingering)?.process.onEnded?.()
+      Object.assign(unit, { main: undefined, lingering: undefined })
       jobs.forget(name)
     }
+    hang.end()
     bootMs = clock.nowMs()
     wakeStopWaiters()
     hub.announce(before.map(([name]) => name))
@@ -387,6 +429,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     timerStamps,
     faults,
     bus,
+    hang,
     pulls,
     images,
     stopWaiters,
@@ -395,7 +438,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     disk,
     dataGuard,
   }
-  return { ...state, launch, settle, end, elapse, pause, reboot, requireUnit, updateGraph }
+  return { ...state, launch, settle, end, exitProcess, elapse, pause, reboot, requireUnit, updateGraph }
 }
 
 type Units = { readonly units: ReadonlyMap<string, FakeUnit>; readonly machineUnits: ReadonlyMap<string, string> }

@@ -10,7 +10,7 @@ import { hasEnded, type UnitExit, type UnitManager, type UnitRuntimeState } from
 
 import type { FakeHost } from './fake-host.ts'
 import { createFakeMachine } from './fake-machine.ts'
-import { openFakeUnitManager, readFakeUnitState } from './fake-unit-manager.ts'
+import { openFakeUnitManager, readFakeUnitState, readFakeUnitStates } from './fake-unit-manager.ts'
 
 /** The calls made on the fake, in order: `load a.service`, `reload`, `start a.service`, … */
 export type RecordedSystemdCall = string
@@ -79,7 +79,10 @@ export type FakeSystemd = {
   readonly addMachineUnit: (name: string, path: string) => void
   /** Disconnects D-Bus: every call throws `systemd/unavailable`. Units keep running. */
   readonly disconnect: () => void
-  /** systemd stops answering: `ping` and requests throw `systemd/timeout`, while `list` goes on. `reconnect` ends that. */
+  /**
+   * Freezes systemd until `reconnect` or `reboot`. `ping` and requests end with `systemd/timeout`, and `list` repeats its
+   * last answer. Processes go on, but none is signalled or restarted.
+   */
   readonly hang: () => void
   /** Reconnects D-Bus: `changes` yields every unit name. */
   readonly reconnect: () => void
@@ -125,8 +128,8 @@ export function createFakeSystemd({
     },
     crash: (name, exit = { kind: 'exited', status: 1 }) => {
       const unit = requireUnit(name)
+      if ((unit.main ?? unit.lingering) !== undefined) return machine.exitProcess(name, unit, exit)
       if (hasEnded(unit.activeState) || unit.subState === 'auto-restart') return
-      if (unit.main !== undefined) return end(name, unit, exit)
       end(name, unit, exit)
       const definition = unit.read?.definition
       const restart = definition?.kind === 'service' ? definition.service.rules.restart : 'no'
@@ -163,15 +166,14 @@ export function createFakeSystemd({
       machine.updateGraph()
       hub.announce([name])
     },
-    hang: () => {
-      bus.hangs = true
-    },
+    hang: () => machine.hang.begin(readFakeUnitStates(machine)),
     disconnect: () => {
       bus.isConnected = false
       hub.announce(units.keys())
     },
     reconnect: () => {
-      Object.assign(bus, { isConnected: true, hangs: false })
+      bus.isConnected = true
+      machine.hang.end()
       hub.announce(units.keys())
     },
     reboot: machine.reboot,

@@ -12,6 +12,7 @@ import {
 } from '@cluster/unit-file/internal'
 import {
   hasEnded,
+  isExclusiveService,
   type LoadableUnit,
   lastLogLines,
   portsAndHealthCheck,
@@ -29,9 +30,12 @@ import {
 
 import type { FakeMachine, FakeUnit, ParsedFakeUnitFile } from './fake-machine.ts'
 
+/** As in the manager for the real systemd. */
+const [callTimeoutMs, pingTimeoutMs] = [25_000, 10_000]
+
 /** Opens a manager on the machine. Closing it leaves the units running. */
 export function openFakeUnitManager(machine: FakeMachine): UnitManager {
-  const { units, hub, calls, logs, faults, bus, fencer, requireUnit } = machine
+  const { units, hub, calls, logs, faults, bus, hang, fencer } = machine
   const closed = new AbortController()
 
   function requireOpen(): void {
@@ -49,7 +53,7 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     <Rest extends unknown[]>(verb: string, act: (machine: FakeMachine, name: string, ...rest: Rest) => unknown) =>
     async (name: string, ...rest: Rest): Promise<void> => {
       requireConnection()
-      if (bus.hangs) throw new SystemdError('systemd/timeout', 'no answer from systemd')
+      if (hang.frozenStates() !== undefined) await hang.answer(callTimeoutMs)
       requireManageableName(name)
       calls.push(`${verb} ${name}`)
       if ((faults.refuse.has(name) && verb !== 'unload') || (faults.refuseLoad.has(name) && verb === 'load')) {
@@ -63,9 +67,7 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     dataGuard: machine.dataGuard.port,
     list: async () => {
       requireConnection()
-      return new Map(
-        [...units.keys()].sort().map((name) => [name, readFakeUnitState(machine, name, requireUnit(name))]),
-      )
+      return hang.frozenStates() ?? readFakeUnitStates(machine)
     },
     load: unitCall('load', load),
     read: async (name) => {
@@ -75,6 +77,7 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     unload: unitCall('unload', unload),
     reload: async () => {
       requireConnection()
+      if (hang.frozenStates() !== undefined) await hang.answer(callTimeoutMs)
       calls.push('reload')
       for (const [name, unit] of units) if (unit.read?.hash !== unit.file.hash) unit.read = readFile(name, unit.file)
       machine.updateGraph()
@@ -101,7 +104,7 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     },
     ping: async () => {
       requireConnection()
-      if (bus.hangs) throw new SystemdError('systemd/timeout', 'no answer from systemd')
+      await hang.answer(pingTimeoutMs)
     },
     setFencingDeadline: async (name, deadline) => {
       requireOpen()
@@ -195,8 +198,8 @@ async function unload(machine: FakeMachine, name: string): Promise<void> {
   if (unit === undefined) return
   stop(machine, name)
   if (!machineUnits.has(name)) {
-    while (units.get(name) === unit && !hasEnded(unit.activeState)) {
-      if (jobs.of(name) === undefined) {
+    while (units.get(name) === unit && (!hasEnded(unit.activeState) || isLingering(name, unit))) {
+      if (jobs.of(name) === undefined && !isLingering(name, unit)) {
         throw new SystemdError('systemd/refused', `${name} is still up: its stop failed`)
       }
       await new Promise<void>((resolve) => {
@@ -218,6 +221,14 @@ async function unload(machine: FakeMachine, name: string): Promise<void> {
   hub.announce([name])
 }
 
+const isLingering = (name: string, { lingering, activeState, file }: FakeUnit): boolean =>
+  lingering !== undefined && hasEnded(activeState) && isExclusiveService(name, readOptionsOrEmpty(file.text))
+
+export const readFakeUnitStates = (machine: FakeMachine): ReadonlyMap<string, UnitRuntimeState> =>
+  new Map(
+    [...machine.units.keys()].sort().map((name) => [name, readFakeUnitState(machine, name, machine.requireUnit(name))]),
+  )
+
 /** The state of a unit, as `UnitManager.list` reports it. */
 export function readFakeUnitState(
   { machineUnits, jobs, fencer, dataGuard }: FakeMachine,
@@ -235,6 +246,11 @@ export function readFakeUnitState(
     loadState: unit.read?.evaluation.loadState ?? 'loaded',
     activeState: unit.activeState,
     subState: unit.subState,
+    ...(isLingering(name, unit) && {
+      activeState: 'deactivating',
+      subState: 'lingering',
+      lingering: [{ pid: unit.lingering?.pid ?? 0, program: 'main' }],
+    }),
     hash: unit.file.hash,
     ...(typesWithResult.has(unitTypeOf(name)) && { result: unit.result }),
     problem,

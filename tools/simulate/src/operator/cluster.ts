@@ -14,10 +14,17 @@ import {
   type TestMachine,
   testMachineId,
 } from '@cluster/testing/internal'
-import { type DataDirectory, isListening, type ObservedMachine, type Process } from '../oracle/observation.ts'
+import {
+  type DataDirectory,
+  isHanging,
+  isListening,
+  type ObservedMachine,
+  type Process,
+} from '../oracle/observation.ts'
 import { type BackupHost, spawnBackup } from './backup-program.ts'
 import { interceptWrite } from './intercept-write.ts'
 import { backupPassword, type MachineFault, type Settings, type Step } from './script.ts'
+import { createStarvation, delayRequests, type Starvation } from './starvation.ts'
 import { programPath } from './unit-files.ts'
 import { spawnWorkload, type WorkloadHost } from './workload.ts'
 
@@ -26,7 +33,10 @@ export type Cluster = ReturnType<typeof createCluster>
 type Machine = ObservedMachine & {
   readonly daemon: TestMachine
   readonly directories: ReadonlyMap<string, DataDirectory>
+  readonly starvation: Starvation
   isCut: boolean
+  hang: ObservedMachine['hang']
+  readonly systemd: FakeSystemd
   /** The fault that has ended its fleetd. */
   outage: ObservedMachine['outage']
   disconnectedMs: number
@@ -75,6 +85,8 @@ export function createCluster(
   const members = machines.slice(0, Number(memberCount))
   const isReachable = ({ daemon, isCut, outage }: Machine): boolean =>
     daemon.isRunning() && !isCut && outage === undefined
+  /** All requests to the store wait for this machine. */
+  const soleMember = (): Machine | undefined => (members.length === 1 ? members[0] : undefined)
   const hasQuorum = (): boolean =>
     !isStoreStopped && (members.length === 0 || members.filter(isReachable).length > members.length / 2)
 
@@ -93,9 +105,10 @@ export function createCluster(
     const membership = { list: listMembers, remove: refuse }
     const linkPorts = links.portsOf(index)
     const streamPorts = linkPorts?.streamPorts && { ...linkPorts.streamPorts, resolveTag }
+    const starvation = createStarvation(clock)
     const daemon: TestMachine = createTestMachine({
-      clock,
-      kv: connect(),
+      clock: starvation.clock,
+      kv: connect(() => Math.max(starvation.delayMs(), soleMember()?.starvation.delayMs() ?? 0)),
       index,
       systemd: { ...systemd, open: () => withSlowReload(systemd.open()) },
       repository,
@@ -156,7 +169,9 @@ export function createCluster(
       files: daemon.files,
       verified: daemon.backups.verified,
       daemon,
+      starvation,
       isCut: false,
+      hang: undefined,
       outage: undefined,
       disconnectedMs: 0,
       connectedMs: 0,
@@ -188,11 +203,13 @@ export function createCluster(
   }
 
   /** A connection whose watches deliver in batches, so that a daemon may act on a view that is a moment old. */
-  function connect(): ModelKv {
+  function connect(delayMs: () => number): ModelKv {
     const connection = store.connect()
+    delayRequests(connection, clock, delayMs)
     const watch = connection.watch.bind(connection)
     async function* watchInBatches(...args: Parameters<typeof watch>) {
       for await (const events of watch(...args)) {
+        if (delayMs() > 0) await clock.sleep(delayMs())
         yield events
         await clock.sleep(watchBatchMs)
       }
@@ -222,9 +239,10 @@ export function createCluster(
       if (machine.isCut) links.cut(index)
       else links.heal(index)
       const isUnavailable = !hasQuorum() || !isReachable(machine)
-      if (isUnavailable) machine.disconnectedMs = clock.nowMs()
+      const isImpaired = isHanging(machine) || machine.starvation.isActive()
+      if (isUnavailable || isImpaired || soleMember()?.starvation.isActive()) machine.disconnectedMs = clock.nowMs()
       else machine.connectedMs = clock.nowMs()
-      if (!isReachable(machine)) machine.unreachableMs = clock.nowMs()
+      if (!isReachable(machine) || isImpaired) machine.unreachableMs = clock.nowMs()
       if (!isOnline(machine)) machine.offlineMs = clock.nowMs()
       // Each call wakes all watchers.
       if (unavailable.get(machine) !== isUnavailable) machine.daemon.kv.setUnavailable(isUnavailable)
@@ -243,14 +261,28 @@ export function createCluster(
     await machine.daemon.start()
   }
 
+  function beginHang(machine: Machine): void {
+    if (!isHanging(machine)) machine.hang = { fromMs: clock.nowMs(), toMs: Infinity }
+    machine.systemd.hang()
+  }
+
+  function endHang(machine: Machine): void {
+    if (machine.hang === undefined || !isHanging(machine)) return
+    machine.hang = { ...machine.hang, toMs: clock.nowMs() }
+    machine.systemd.reconnect()
+  }
+
   /** All the machines get the fault at the same moment. */
   async function inject(fault: MachineFault, targets: readonly Machine[]): Promise<void> {
     const isGraceful = fault === 'shut-down' || fault === 'stop-fleetd'
-    const hit = targets.filter(
-      ({ outage }) => outage === undefined || !(isGraceful || fault === 'kill-fleetd' || outage === 'lose-disk'),
-    )
+    const needsFleetd = isGraceful || fault === 'kill-fleetd' || fault === 'hang-systemd'
+    const hit = targets
+      .filter(({ outage }) => outage === undefined || !(needsFleetd || outage === 'lose-disk'))
+      .filter((machine) => !(isHanging(machine) && isGraceful))
     for (const machine of hit) {
-      if (fault === 'cut' || fault === 'repair') machine.isCut = fault === 'cut'
+      if (fault === 'repair') endHang(machine)
+      if (fault === 'hang-systemd') beginHang(machine)
+      else if (fault === 'cut' || fault === 'repair') machine.isCut = fault === 'cut'
       else
         Object.assign(machine, {
           outage: fault,
@@ -265,7 +297,7 @@ export function createCluster(
       if (fault === 'repair') await startFleetd(machine)
       else if (fault === 'stop-fleetd') await daemon.stop()
       else if (fault === 'kill-fleetd') await daemon.kill()
-      else if (fault === 'power-off' || fault === 'lose-disk') await daemon.powerOff()
+      else if (fault === 'power-off' || fault === 'lose-disk') await daemon.powerOff().then(() => endHang(machine))
       else if (fault === 'shut-down') await Promise.all([daemon.shutDown(), daemon.stop()])
     }
     updateConnections()
@@ -358,6 +390,7 @@ export function createCluster(
     async endFaults(): Promise<void> {
       for (const cancel of cancelCrashes.splice(0)) cancel()
       isStoreStopped = false
+      for (const { starvation } of machines) starvation.begin(0, 0)
       repairRestic()
       spoil(undefined, 'none')
       await inject('repair', machines)

@@ -42,8 +42,11 @@ const serverSettings = ({ maybe }: Draw): string =>
     maybe(0.05, 'crash=70'),
   ].join(' ')
 
+/** The process outlives its unit. */
+const lingers = (seconds: number): string => `stop=${seconds} TimeoutStopSec=1 SendSIGKILL=no`
+
 const databaseSettings = ({ maybe }: Draw): string =>
-  `Restart=always ${maybe(0.8, 'replay=5', 'replay=45')} ${maybe(0.9, 'ReadyTimeoutSec=20')} ${maybe(0.5, 'stop=3')} ${maybe(0.6, 'DrainSec=0')}`
+  `Restart=always ${maybe(0.8, 'replay=5', 'replay=45')} ${maybe(0.9, 'ReadyTimeoutSec=20')} ${maybe(0.8, 'stop=3', 'DrainSec=0', 'stop=3 DrainSec=0', `${lingers(8)} DrainSec=0`)}`
 
 /** With an env file, which may override the variable, only the machine knows the volume. */
 const volumeInVariable = ({ maybe }: Draw, envFileChance = 0.6): string =>
@@ -263,7 +266,12 @@ function plainUnits(draw: Draw): Folder {
     chance(0.3) && sidekick('units/announce@.service', 'api'),
     chance(0.4) &&
       file('units/ledger.service', 'database', 'StateDirectory=ledger Sticky=yes Port=7000', databaseSettings(draw)),
-    chance(0.3) && file('units/lock.service', 'server', 'AtMostOne=true TimeoutStopSec=2 Restart=always'),
+    chance(0.3) &&
+      file(
+        'units/lock.service',
+        'server',
+        `AtMostOne=true Restart=always ${draw.pick('TimeoutStopSec=2', lingers(25))}`,
+      ),
     chance(0.3) &&
       file('units/monitor.service', 'server', 'Global=true Restart=always', maybe(0.3, 'ConditionPathExists=/etc/odd')),
     chance(0.3) && file('units/import.service', 'job', `work=${draw.pick(2, 30)}`),

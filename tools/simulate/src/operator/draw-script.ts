@@ -125,10 +125,17 @@ function drawFault(words: Vocabulary): readonly string[] {
     maybe(0.5, 'check'),
     maybe(0.3, `timeout 20 fleetctl ${drawCommand(words)}`),
   ]
+  // After a minute and a half, the machine is drained.
+  const duringHang = [maybe(0.7, 'sleep 40', 'sleep 100'), ...meanwhile]
   const fault = pick('power-off', 'power-off', 'cut', 'cut', 'stop-fleetd', 'kill-fleetd', 'shut-down')
   const victim = unit()
   return weighted([
     [7, [`${fault} ${machine()} ${maybe(0.15, hostName())}`, ...meanwhile, maybe(0.7, 'repair m1 m2 m3 m4 m5')]],
+    [
+      2,
+      [`hang-systemd ${machine()}`, maybe(0.4, `kill ${victim}`), ...duringHang, maybe(0.7, 'repair m1 m2 m3 m4 m5')],
+    ],
+    [2, [`slow-leader ${pick(0.6, 1.3, 1.3, 2.5)} ${pick(10, 30)}`, ...meanwhile]],
     [1, ['stop-store', ...meanwhile, 'start-store']],
     [3, Array.from({ length: pick(1, 1, 4) }, () => [`kill ${victim}`, `sleep ${pick(3, 8)}`]).flat()],
   ])

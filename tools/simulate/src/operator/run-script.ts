@@ -209,6 +209,11 @@ function createRun(settings: Settings) {
   return { cluster, operator, files, transcript, log, type, setFile, resolveMachine }
 }
 
+async function findLeader({ machines }: Cluster, operator: Operator) {
+  const engine = await operator.wait(queryJson(operator, 'engine'))
+  return machines.find(({ id }) => id === engine?.machine)
+}
+
 /** A step whose file, unit or machine does not exist does nothing, so that any line can be removed from a script. */
 const runStep = (
   { cluster, operator, files, log, type, setFile, resolveMachine }: ReturnType<typeof createRun>,
@@ -251,9 +256,12 @@ const runStep = (
       }
     })
     .with({ kind: 'crash-leader' }, async (crash) => {
-      const engine = await operator.wait(queryJson(operator, 'engine'))
-      const leader = cluster.machines.find(({ id }) => id === engine?.machine)
+      const leader = await findLeader(cluster, operator)
       if (leader !== undefined) cluster.crashAtWrite(leader, crash, () => log(`the fleetd of ${leader.name} crashes`))
+    })
+    .with({ kind: 'slow-leader' }, async ({ pauseSeconds, seconds }) => {
+      const leader = await findLeader(cluster, operator)
+      leader?.starvation.begin(pauseSeconds * 1000, seconds * 1000)
     })
     .with({ kind: 'break-restic' }, cluster.breakRestic)
     .with({ kind: 'repair-restic' }, cluster.repairRestic)

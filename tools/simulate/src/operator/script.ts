@@ -8,7 +8,10 @@ import { match, P } from 'ts-pattern'
 /** `KEY=VALUE` words. An empty value removes the key in `edit`. */
 export type Settings = Readonly<Record<string, string>>
 
-const machineFaults = ['power-off', 'lose-disk', 'shut-down', 'stop-fleetd', 'kill-fleetd', 'cut', 'repair'] as const
+const outages = ['power-off', 'lose-disk', 'shut-down', 'stop-fleetd', 'kill-fleetd'] as const
+/** A fault that ends fleetd. */
+export type Outage = (typeof outages)[number]
+const machineFaults = [...outages, 'cut', 'hang-systemd', 'repair'] as const
 export type MachineFault = (typeof machineFaults)[number]
 
 /** What becomes of the write at which a leader crashes. */
@@ -37,6 +40,7 @@ export type Step =
   | { readonly kind: 'kill'; readonly unit: string }
   | { readonly kind: 'empty-disk'; readonly machine: string }
   | { readonly kind: 'crash-leader'; readonly write: number; readonly fate: WriteFate; readonly downSeconds: number }
+  | { readonly kind: 'slow-leader'; readonly pauseSeconds: number; readonly seconds: number }
   | { readonly kind: 'break-restic'; readonly action: ResticAction; readonly fault: 'fail' | 'hang' }
   | { readonly kind: 'spoil'; readonly machine: string; readonly defect: (typeof defects)[number] | 'none' }
   | { readonly kind: 'await'; readonly action: ResticAction }
@@ -102,6 +106,11 @@ const parseStep = (words: readonly string[]): Step | undefined =>
       write: Number(write),
       fate,
       downSeconds: Number(down),
+    }))
+    .with(['slow-leader', number, number], ([kind, pause, seconds]) => ({
+      kind,
+      pauseSeconds: Number(pause),
+      seconds: Number(seconds),
     }))
     .with(['break-restic', P.union(...resticActions), P.union('fail', 'hang')], ([kind, action, fault]) => ({
       kind,

@@ -18,6 +18,7 @@ const keysBySection = {
     'RemainAfterExit',
     'Restart',
     'RestartSec',
+    'SendSIGKILL',
     'StateDirectory',
     'TimeoutStopSec',
     'Type',

@@ -42,6 +42,7 @@ async function readReports(observation: Observation) {
   const status = await queryJson(observation, 'status')
   if (!hadQuorum && !hasQuorum() && status?.troubles.length === 0)
     report('agreement', 'status-without-quorum', 'status reports nothing')
+  if (status?.troubles.length === 0 && status.inProgress.length === 0) checkHiddenFaults(observation, askedMs)
   if (!machines.some((machine) => isConnected(observation, machine))) return undefined
   const [units, files, listed, names] = await Promise.all([
     queryJson(observation, 'list-units'),
@@ -64,6 +65,27 @@ async function readReports(observation: Observation) {
     listed,
     names,
     applications: applications.filter((each) => each !== undefined),
+  }
+}
+
+/** A check of systemd begins every 15 s, and takes 10 s if there is no answer. */
+const hangNoticeMs = 25_000
+
+/** `status` is not content while systemd hangs, or while a process outlives its unit. */
+function checkHiddenFaults(observation: Observation, askedMs: number): void {
+  const { machines, processes, detectionMs, report } = observation
+  for (const { name, hang, outage, isCut } of machines)
+    if (hang?.toMs === Infinity && askedMs - hang.fromMs > hangNoticeMs + detectionMs && outage === undefined && !isCut)
+      report('agreement', 'status-misses-hang', `status reports nothing, but the systemd of ${name} hangs`)
+  for (const { unit, machine, terminatedMs = Infinity, endMs } of processes) {
+    const host = findMachine(observation, machine)
+    const isLeft = endMs === undefined && host?.systemd.runtimeOf(unit)?.lingering !== undefined
+    if (isLeft && isConnected(observation, host) && askedMs - terminatedMs > detectionMs)
+      report(
+        'agreement',
+        'status-misses-process',
+        `status reports nothing, but ${unit} has left a process on ${machine}`,
+      )
   }
 }
 

@@ -1,7 +1,7 @@
 /** All that the oracle may see: the simulated machines, and the commands with their output. It has no store. */
 import type { Session } from '@cluster/cluster-view'
 import type { FakeSnapshot, FakeSystemd, TestMachine } from '@cluster/testing/internal'
-import type { MachineFault, Settings } from '../operator/script.ts'
+import type { MachineFault, Outage, Settings } from '../operator/script.ts'
 import { readSetting, stemOf } from '../operator/unit-files.ts'
 import type { Failure, PromiseName } from './promises.ts'
 
@@ -58,12 +58,14 @@ export type ObservedMachine = {
   readonly verified: TestMachine['backups']['verified']
   readonly zoneText: () => string | undefined
   readonly isCut: boolean
-  readonly outage: Exclude<MachineFault, 'cut' | 'repair'> | undefined
-  /** When it last had no fleetd that could use the store. */
+  readonly outage: Outage | undefined
+  /** When its systemd was last frozen. `toMs` is infinite while it is. */
+  readonly hang: { readonly fromMs: number; readonly toMs: number } | undefined
+  /** When it last had no fleetd that could use the store in time, or no systemd that answered. */
   readonly disconnectedMs: number
   /** When the machine last had a fleetd that could use the store. */
   readonly connectedMs: number
-  /** When it last was down, cut off or without fleetd. An outage of the whole store does not count. */
+  /** When it last was down, cut off, starved, or without fleetd or systemd. An outage of the whole store does not count. */
   readonly unreachableMs: number
   /** When it last was off or cut off, so that its address gave no answer. */
   readonly offlineMs: number
@@ -110,6 +112,12 @@ export type Operator = Observation & {
   readonly type: (argv: readonly string[], origin: Command['origin'], stdin?: string) => Promise<Command>
   readonly inject: (fault: MachineFault, machines: readonly string[]) => Promise<void>
 }
+
+export const isHanging = ({ hang }: Pick<ObservedMachine, 'hang'>): boolean => hang?.toMs === Infinity
+
+/** Whether a machine was being drained at this time, because its systemd had hung for a minute. */
+export const wasDrainingAt = ({ machines, detectionMs }: Observation, atMs: number): boolean =>
+  machines.some(({ hang }) => hang !== undefined && hang.fromMs + 60_000 <= atMs && atMs <= hang.toMs + detectionMs)
 
 export const isListening = ({ readyMs, terminatedMs, endMs }: Process): boolean =>
   readyMs !== undefined && terminatedMs === undefined && endMs === undefined

@@ -10,6 +10,7 @@ import {
   type Observation,
   type Process,
   readyTimeoutMs,
+  wasDrainingAt,
 } from './observation.ts'
 
 /** A healthy server on a healthy machine stops only because of a command, whatever happens to the store and to others. */
@@ -31,6 +32,8 @@ export function checkServerStop(
     isFaulty ||
     isTied ||
     hasFaultyFollower ||
+    // The spare of a drain leaves again.
+    wasDrainingAt(observation, startMs) ||
     readyMs > nowMs() - 5000 ||
     (findMachine(observation, machine)?.unreachableMs ?? 0) > startMs - detectionMs
   )
