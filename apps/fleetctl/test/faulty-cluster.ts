@@ -34,6 +34,7 @@ export type FaultyCluster = Awaited<ReturnType<typeof openFaultyCluster>>
 export async function openFaultyCluster() {
   const members: ModelMember[] = [0, 1, 2].map((index) => ({ index, votes: true, isBroken: false }))
   const cutOff = new Set<number>()
+  const fullDisks = new Set<number>()
   const ports = {
     certificates: async (): Promise<readonly FleetCertificate[]> => [],
     listOnAgent: async (): Promise<readonly FleetStoreMember[]> =>
@@ -71,6 +72,7 @@ export async function openFaultyCluster() {
       ports: {
         ...(index === 3 ? { store: { list: () => ports.listOnAgent() } } : { store }),
         certificates: () => ports.certificates(),
+        checkDisk: async () => (fullDisks.has(index) ? 'the disk is full' : undefined),
         storeConflicts: async () => ports.conflicts,
       },
     })),
@@ -100,6 +102,7 @@ export async function openFaultyCluster() {
     cluster,
     members,
     cutOff,
+    fullDisks,
     files,
     ports,
     failureTolerance,

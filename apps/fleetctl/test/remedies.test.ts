@@ -553,7 +553,7 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       when: 'systemd hangs',
       async cause(faulty) {
         ;(await startWeb(faulty)).hang()
-        await faulty.cluster.clock.advance(16_000)
+        await faulty.cluster.clock.advance(26_000)
       },
       says: /m2 cannot run units: its systemd does not answer.*may not run: web.service/s,
       result: /this machine cannot run units/,
