@@ -12,6 +12,11 @@ type HostResources = {
   readonly read: (path: string) => Promise<string>
 }
 
+type LimitReader = (read: (file: string) => Promise<string>) => Promise<number>
+
+const readMemoryLimit: LimitReader = async (read) =>
+  Number((await read('memory.max')) || (await read('memory.limit_in_bytes')))
+
 const mebibyte = 2 ** 20
 
 const thisHost = (): HostResources => ({
@@ -28,13 +33,14 @@ export async function readCapacity(
 ): Promise<Readonly<Record<string, number>>> {
   const memberships = await host.read('/proc/self/cgroup')
   /** The lowest limit in the cgroups that hold the units, in both versions of the hierarchy. */
-  const lowest = async (controller: string, limitIn: (read: (file: string) => Promise<string>) => Promise<number>) => {
-    const directories = cgroupDirectories(memberships, controller, unitManager)
+  const lowest = async (controller: string, limitIn: LimitReader, counts = (_directory: string) => true) => {
+    const directories = cgroupDirectories(memberships, controller, unitManager).filter(counts)
     const limits = await Promise.all(directories.map((path) => limitIn((file) => host.read(`${path}/${file}`))))
     return Math.min(...limits.filter((limit) => limit > 0))
   }
-  const [memoryLimit, quota, pinned] = await Promise.all([
-    lowest('memory', async (read) => Number((await read('memory.max')) || (await read('memory.limit_in_bytes')))),
+  const [memoryLimit, sliceLimit, quota, pinned] = await Promise.all([
+    lowest('memory', readMemoryLimit, (directory) => !directory.endsWith('/system.slice')),
+    lowest('memory', readMemoryLimit),
     lowest('cpu', async (read) => {
       const text = (await read('cpu.max')) || `${await read('cpu.cfs_quota_us')} ${await read('cpu.cfs_period_us')}`
       const [timeUs, periodUs] = text.split(/\s+/)
@@ -44,7 +50,8 @@ export async function readCapacity(
   ])
   const total = Math.min(host.memoryBytes, memoryLimit)
   const reserved = 'percent' in reserveMemory ? (total * reserveMemory.percent) / 100 : reserveMemory.bytes
-  const memory = Math.max(0, Math.floor((total - reserved) / mebibyte) * mebibyte)
+  // What the limit of system.slice leaves to the daemons is part of the reserve.
+  const memory = Math.max(0, Math.floor(Math.min(total - reserved, sliceLimit) / mebibyte) * mebibyte)
   return { memory, cpu: Math.round(100 * Math.min(host.cores, quota, pinned)), ...resources }
 }
 
@@ -54,8 +61,8 @@ function cgroupDirectories(memberships: string, controller: string, unitManager:
     const [, controllers, own] = /^\d+:([^:]*):(\/.*)$/.exec(line) ?? []
     if (own === undefined || (controllers !== '' && !controllers?.split(',').includes(controller))) return []
     const names = own.split('/').filter((name) => name !== '')
-    // systemd runs units beside fleetd's service, so that one's limits do not apply to them.
-    if (unitManager === 'systemd' && own.endsWith('.service')) names.pop()
+    // systemd runs units in system.slice, so the limits of fleetd's own service and slice do not apply to them.
+    if (unitManager === 'systemd' && own.endsWith('.service')) names.splice(-2, 2, 'system.slice')
     const root = controllers === '' ? '/sys/fs/cgroup' : `/sys/fs/cgroup/${controller}`
     return Array.from({ length: names.length + 1 }, (_, depth) => posix.join(root, ...names.slice(0, depth)))
   })

@@ -130,6 +130,15 @@ it.each<[string, Record<string, string>, Partial<Parameters<typeof readCapacity>
     {},
     { memory: mebibytes(1800), cpu: 300 },
   ],
+  ...[8000, 9500].map((limit): [string, Record<string, string>, object, Record<string, number>] => [
+    `is the lower of the memory less the reserve, and a limit of ${limit} MiB on system.slice`,
+    {
+      '/proc/self/cgroup': '0::/cluster.slice/fleetd.service\n',
+      '/sys/fs/cgroup/system.slice/memory.max': `${mebibytes(limit)}\n`,
+    },
+    {},
+    { memory: mebibytes(Math.min(limit, 9000)) },
+  ]),
   ["ignores the limit of fleetd's own service", ownLimit, {}, { memory: mebibytes(9000) }],
   ['obeys that limit if units are its processes', ownLimit, { unitManager: 'process' }, { memory: mebibytes(90) }],
 ])('the capacity %s', async (_, files, config, expected) => {

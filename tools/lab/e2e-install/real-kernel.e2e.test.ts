@@ -25,6 +25,9 @@ async function cutPower(): Promise<void> {
   await machine.boot()
 }
 
+/** Under emulation, an answer can take longer than the default of one second. */
+const kvctl = 'kvctl --timeout 60s --total-timeout 60s'
+
 const untilServing = (secret: string) => eventually('cat /run/shop', new RegExp(`^${secret} 3000000\\s*$`))
 
 it('a power cut right after "cluster init" leaves a cluster', async () => {
@@ -73,7 +76,7 @@ it('a unit that leaks is killed by name, and fleetd is not starved meanwhile', a
   const before = await refaults()
   const since = (await machine.sh('date +%s')).trim()
   await machine.sh(
-    "printf '[Service]\\nExecStart=/usr/bin/tail /dev/zero\\n' > leak.service; fleetctl start --no-block leak",
+    "printf '[Service]\\nExecStart=/usr/bin/tail /dev/zero\\n[X-Fleet]\\nMemory=64M\\n' > leak.service; fleetctl start --no-block leak",
   )
   await eventually('fleetctl events leak', /memory/)
   expect(await machine.sh(`journalctl -u fleetd --since @${since}`)).not.toMatch(
@@ -94,11 +97,11 @@ it('status names memory pressure, and the unit that uses most', async () => {
 
 it('a power cut right after a restore leaves the restored cluster', async () => {
   await machine.sh(`(umask 077; fleetctl backup key > backup.key); fleetctl backup cluster.backup
-kvctl set /after-the-backup 1
+${kvctl} set /after-the-backup 1
 fleetctl cluster restore --yes --force --key-file backup.key cluster.backup 127.0.0.1`)
   await cutPower()
   await eventually('fleetctl list-unit-files', /web.service/)
-  await eventually('kvctl get /after-the-backup', /not found/i)
+  await eventually(`${kvctl} get /after-the-backup`, /not found/i)
 })
 
 const cuts = Array.from({ length: Number(process.env['CLUSTER_POWER_CUTS'] ?? 1) }, () => randomInt(5000, 15_000))
@@ -109,7 +112,7 @@ it.each(cuts)('a power cut after %i ms of writes loses none that was confirmed',
     for (;;) {
       const name = `n${afterMs}-${confirmed.length}`
       await machine.sh(
-        confirmed.length % 2 === 0 ? `kvctl set /${name} 1` : `printf 1 | fleetctl secret set --yes cut/${name}`,
+        confirmed.length % 2 === 0 ? `${kvctl} set /${name} 1` : `printf 1 | fleetctl secret set --yes cut/${name}`,
       )
       confirmed.push(name)
     }
@@ -120,6 +123,6 @@ it.each(cuts)('a power cut after %i ms of writes loses none that was confirmed',
   await machine.cutPower()
   expect(await writing).toContain('the machine is down')
   await machine.boot()
-  const found = await eventually('fleetctl secret list && kvctl ls /', /word/)
+  const found = await eventually(`fleetctl secret list && ${kvctl} ls / && echo complete`, /complete/)
   expect(confirmed.filter((name) => !found.includes(name))).toEqual([])
 })

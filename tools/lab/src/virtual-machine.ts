@@ -43,7 +43,7 @@ ExecStart=/bin/bash /usr/local/bin/lab-shell
 WorkingDirectory=/root
 Environment=HOME=/root
 Slice=-.slice
-MemoryMin=100M
+MemoryMin=20M
 OOMScoreAdjust=-900
 `
 

@@ -78,6 +78,7 @@ export function collectPackageFiles(
   for (const [path, to] of Object.entries(coreosNames)) contents.set(path, { kind: 'link', to })
   add('usr/lib/systemd/system/docker.service.d/flannel.conf', readFileSync(join(own, 'docker-flannel.conf')))
   add(`${home}/docker-subnet`, readFileSync(join(own, 'docker-subnet')), true)
+  add(`${home}/limit-system-slice`, readFileSync(join(own, 'limit-system-slice')), true)
   add(`${home}/names-setup`, readFileSync(join(own, 'names-setup')), true)
   add('usr/lib/sysusers.d/cluster.conf', readFileSync(join(own, 'sysusers.conf')))
   add('usr/lib/tmpfiles.d/cluster.conf', readFileSync(join(own, 'tmpfiles.conf')))
