@@ -16,6 +16,12 @@ function write(path: string, content: string | Uint8Array, mode = 0o644): void {
   chmodSync(at(path), mode)
 }
 
+function linkToGit(target: string): void {
+  mkdirSync(at('.git'))
+  write('.git/config', 'token')
+  symlinkSync(target, at('conf/x'))
+}
+
 beforeEach(() => {
   top = mkdtempSync(join(tmpdir(), 'read-application-'))
   mkdirSync(at('conf'), { recursive: true })
@@ -58,6 +64,8 @@ it.each<[string, () => unknown, string]>([
   ['a link to the parent directory', () => symlinkSync('../..', at('conf/x')), 'leaves the directory'],
   ['a link to itself', () => symlinkSync('x', at('conf/x')), 'form a loop'],
   ['a link to its own directory', () => symlinkSync('.', at('conf/x')), 'a directory that contains it'],
+  ['a link to a file of .git', () => linkToGit('../.git/config'), '.git may hold credentials'],
+  ['a link to .git', () => linkToGit('../.git'), '.git may hold credentials'],
   ['a dangling link', () => symlinkSync('y', at('conf/x')), 'leads to no file'],
   ['a name that is not UTF-8', () => writeFileSync(Buffer.from(at('conf/\xff'), 'latin1'), ''), 'not valid UTF-8'],
   ['a pipe', () => execFileSync('mkfifo', [at('conf/x')]), 'a pipe'],

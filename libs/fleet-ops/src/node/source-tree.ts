@@ -21,7 +21,7 @@ const missing = { why: 'there is no such file or directory', remedy: 'check the 
 
 /**
  * Opens a directory; `undefined` if the path leads to none. Each file is read at most once, so a revision is consistent
- * with what was checked. A link that leaves the directory is an `unusable` entry.
+ * with what was checked. A link that leaves the directory, or leads into `.git`, is an `unusable` entry.
  */
 export function openDirectory(path: string): LocalDirectory | undefined {
   const directory = resolve(path)
@@ -38,6 +38,8 @@ export function openDirectory(path: string): LocalDirectory | undefined {
 /** The permission bits, and the numeric `UID:GID`. */
 const attributesOf = ({ mode, uid, gid }: Stats) => ({ mode: mode & 0o7777, owner: `${uid}:${gid}` })
 
+const isInGitDirectory = (path: string): boolean => /(?:^|\/)\.git(?:\/|$)/i.test(path)
+
 function readEntry(root: string, path: string): SourceEntry | undefined {
   try {
     const real = realpathSync(join(root, path))
@@ -45,6 +47,8 @@ function readEntry(root: string, path: string): SourceEntry | undefined {
     const inside = relative(root, real)
     if (inside === '..' || inside.startsWith('../'))
       return refuse(`the link leaves the directory, to ${real}`, 'replace the link by a copy, or remove it')
+    if (isInGitDirectory(inside) && !isInGitDirectory(path))
+      return refuse(`the link leads to ${inside}, and .git may hold credentials`, 'remove the link')
     const stats = statSync(real)
     if (stats.isDirectory()) {
       const isLoop = parentsOf(path).some((parent) => realpathSync(join(root, parent)) === real)
