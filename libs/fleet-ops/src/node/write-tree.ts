@@ -5,14 +5,24 @@ import { ensureDirectoryAsync } from '@cluster/fs'
 import { errnoOf } from '@cluster/prelude'
 import type { SourceEntry, SourceTree } from '@cluster/rollout'
 import { attributesOf, streamOfContent, walkTree } from '@cluster/rollout'
+import { FleetOpsError } from '../errors.ts'
 
-/** Creates `target` whole or not at all, and returns the paths at its top. @throws the errors of the file system */
+/**
+ * Creates `target` whole or not at all, and returns the paths at its top. It writes no link, and nothing outside `target`.
+ *
+ * @throws FleetOpsError `fleet-ops/invalid-unit` for a path with `..`; the errors of the file system
+ */
 export async function writeTree(tree: SourceTree, target: string): Promise<readonly string[] | 'not-empty'> {
+  const found = walkTree(tree, '', () => false)
+  const outside = found.find(({ path }) => path.split(/[/\\]/).includes('..'))
+  if (outside !== undefined)
+    throw new FleetOpsError('fleet-ops/invalid-unit', `the path ${outside.path} may leave the directory`, {
+      hint: 'use a name without ".."',
+    })
   const final = resolve(target)
   await ensureDirectoryAsync(dirname(final))
   const temporary = await mkdtemp(join(dirname(final), `.${basename(final)}.`))
   try {
-    const found = walkTree(tree, '', () => false)
     for (const { path, entry } of found) {
       const isFile = entry.kind === 'file'
       await (isFile
@@ -21,7 +31,8 @@ export async function writeTree(tree: SourceTree, target: string): Promise<reado
       // `apply` refuses files that other users may not read, so the umask must not count.
       await chmod(
         join(temporary, path),
-        isFile ? (attributesOf(entry)?.mode ?? 0o644) : (attributesOf(entry)?.mode ?? 0o755) | 0o700,
+        // The copy belongs to the caller, so it must not be setuid.
+        isFile ? (attributesOf(entry)?.mode ?? 0o644) & 0o777 : (attributesOf(entry)?.mode ?? 0o755) | 0o700,
       )
     }
     await rename(temporary, final)

@@ -115,6 +115,10 @@ it.each([
   ['networks: {default: {driver: weave}}', 'network driver'],
   ['x-fleet: {Backup: daily}', 'belongs to a service'],
   ['x-a: &a [*a]', 'too large or too deep'],
+  ['configs: {x/../../a: {content: a}}', 'cannot be the name of a config'],
+  ['secrets: {../a: {external: true}}', 'cannot be the name of a secret'],
+  ['networks: {a/b: {name: b}}', 'cannot be the name of a network'],
+  ['volumes: {v: , ../a: {name: a, labels: [b=c]}}', 'cannot be the name of a volume'],
 ])('%s is refused at the top level', (text, message) =>
   expect(
     convert(`${withKeys('volumes: [v:/v]')}${text}${text.startsWith('volumes') ? '' : '\nvolumes: {v: }'}`).errors,
@@ -365,18 +369,35 @@ describe('files', () => {
       ),
     }
     const { conversion, lines } = convert('services: {a: {build: ., env_file: vars}}\nsecrets: {s: {file: pw}}', files)
-    expect(conversion?.shipped).toEqual([
-      '',
-      '.dockerignore',
-      '.npmrc',
-      'Dockerfile',
-      'docs',
-      'docs/keep',
-      'src',
-      'src/a.js',
-    ])
+    expect(conversion?.shipped).toEqual(['', '.dockerignore', '.npmrc', 'Dockerfile', 'docs/keep', 'src', 'src/a.js'])
     expect(lines('shop-a.build').filter((line) => line.includes('build-context'))).toEqual([
       'PodmanArgs=--build-context node:20=docker-image://docker.io/library/node:20',
     ])
   })
+})
+
+it('a merge key may have its tag, as yq writes it, and no other tag throws', () => {
+  const keys = ['!!merge <<: *base', 'labels: {a: !!merge <<, b: !!timestamp x, c: !!binary aGk=}']
+  expect(convert(`x-base: &base {user: me}\n${withKeys(...keys)}`).lines('shop-a.container')).toEqual(
+    expect.arrayContaining(['User=me', 'Label=c=hi']),
+  )
+})
+
+describe('a small project that expands to more than 4 MiB is refused', () => {
+  const long = 'x'.repeat(50_000)
+  const times = (item: (index: number) => string): string => Array.from({ length: 100 }, (_, at) => item(at)).join()
+  const services = (keys: string): string => `services: {${times((at) => `s${at}: {image: a, ${keys}}`)}}`
+  it.each<[string, string, Record<string, string>?]>([
+    ['aliases of a text', `x-a: &a ${long}\n${withKeys(`command: [${times(() => '*a')}]`)}`],
+    ['aliases of a key', `x-a: &a {? ${long} : }\n${services('labels: *a')}`],
+    ['a variable', withKeys(`command: [${times(() => '$A')}]`), { '.env': `A=${long}` }],
+    ['an inherited variable', services('environment: [A]'), { '.env': `A=${long}` }],
+    ['variables in .env', withKeys(), { '.env': `A=${long}\n${times((at) => `B${at}=$A\n`).replaceAll(',', '')}` }],
+    ['an env file', services('env_file: vars'), { vars: `# ${long}` }],
+    ['a config', `${services('configs: [c]')}\nconfigs: {c: {content: ${long}}}`],
+    ['a secret', `${services('secrets: [s]')}\nsecrets: {s: {environment: A}}`, { '.env': `A=${long}` }],
+    ['a network', `${services('')}\nnetworks: {default: {labels: {a: ${long}}}}`],
+  ])('by %s', (_, yaml, files) =>
+    expect(convert(yaml, files).errors).toEqual([expect.stringContaining('more than 4 MiB')]),
+  )
 })

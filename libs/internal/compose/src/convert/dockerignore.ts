@@ -1,44 +1,103 @@
-/** Reads `.dockerignore`. Rules: Docker's manual, "Build context". */
-import { matchGlob } from '@cluster/unit-file/internal'
-import type { DirectoryEntry } from '../directory.ts'
+/**
+ * Reads `.dockerignore`. Rules: Docker's manual, "Build context", and where that is silent, the behaviour of Docker 28
+ * (test/dockerignore.test.ts). A pattern is matched without backtracking, so no pattern can make it slow.
+ */
+import type { Place, Problems } from '../problem.ts'
 
-/** Returns whether an entry, by its path in the context, is left out with all that is below it. */
-export function parseDockerignore(text: string): (path: string, entry: DirectoryEntry) => boolean {
-  const rules = text
-    .split('\n')
-    .filter((line) => !line.startsWith('#'))
-    .map((line) => ({
-      isException: line.trim().startsWith('!'),
-      parts: line
-        .trim()
-        .replace(/^!\s*/, '')
-        .split('/')
-        .filter((part) => part !== '' && part !== '.'),
-    }))
-    .filter(({ parts }) => parts.length > 0)
-  return (path, entry) => {
-    const names = path.split('/')
-    const last = rules.findLastIndex(({ parts }) => overlap(parts, names) === 'match')
-    const mayReturn = rules
-      .slice(last + 1)
-      .some(({ isException, parts }) => isException && overlap(parts, names) === 'below')
-    return rules[last]?.isException === false && !(entry.kind === 'directory' && mayReturn)
+/** `searched`: the path is left out, but an exception may match something below it. */
+export type IgnoreVerdict = 'included' | 'excluded' | 'searched'
+
+/** One character that `accepts`, or any number of them. `skip` more steps may be left out together with a repeated one. */
+type Step = { readonly accepts: (character: string) => boolean; readonly repeats?: boolean; readonly skip?: number }
+
+type Rule = { readonly isException: boolean; readonly steps: readonly Step[] }
+
+/** Returns the verdict on a path of the context. Like Docker, it refuses a malformed pattern. */
+export function parseDockerignore(file: string, text: string, problems: Problems): (path: string) => IgnoreVerdict {
+  const rules = text.split('\n').flatMap((line, index): readonly Rule[] => {
+    if (line.startsWith('#') || line.trim() === '') return []
+    const pattern = line.trim().replace(/^!\s*/, '')
+    const steps = pattern === '' ? undefined : compile(clean(pattern))
+    if (steps !== undefined) return [{ isException: line.trim().startsWith('!'), steps }]
+    const at: Place = { path: file, line: index + 1 }
+    return problems.error(at, 'the pattern is malformed', 'complete it, or write \\ before a literal [ or \\') ?? []
+  })
+  return (path) => {
+    const found = rules.map(({ isException, steps }) => ({ isException, overlap: overlapOf(steps, path) }))
+    const last = found.findLastIndex(({ overlap }) => overlap === 'match')
+    if (found[last]?.isException !== false) return 'included'
+    const mayReturn = found.slice(last + 1).some(({ isException, overlap }) => isException && overlap === 'below')
+    return mayReturn ? 'searched' : 'excluded'
+  }
+}
+
+/** Go's `filepath.Clean`, without a leading slash. */
+function clean(pattern: string): string {
+  const parts: string[] = []
+  for (const part of pattern.split('/').filter((each) => each !== '' && each !== '.')) {
+    const isResolved = part === '..' && (parts.length > 0 ? parts.at(-1) !== '..' : pattern.startsWith('/'))
+    if (isResolved) parts.pop()
+    else parts.push(part)
+  }
+  return parts.join('/')
+}
+
+const anything: Step = { accepts: () => true, repeats: true }
+const inName = (character: string): boolean => character !== '/'
+const exactly = (expected: string): Step => ({ accepts: (character) => character === expected })
+
+/** Returns `undefined` for a malformed pattern. */
+function compile(pattern: string): readonly Step[] | undefined {
+  // Before plain text, a leading `**` stands for any characters. Elsewhere it stands for whole directories.
+  if (/^\*\*[^/*?[\]\\][^*?[\]\\]*$/.test(pattern)) return [anything, ...Array.from(pattern.slice(2), exactly)]
+  const steps: Step[] = []
+  for (const { 0: token, index } of pattern.matchAll(/\*\*\/?|\[(?:\\.|[^\]\\[])*\]|\\?./gsu)) {
+    if (token === '[' || token === '\\') return undefined
+    if (token === '*') steps.push({ accepts: inName, repeats: true })
+    else if (token === '?') steps.push({ accepts: inName })
+    else if (token.startsWith('**'))
+      steps.push(...(index + token.length === pattern.length ? [anything] : anyDirectories))
+    else if (token.startsWith('[')) {
+      const step = compileClass(token.slice(1, -1))
+      if (step === undefined) return undefined
+      steps.push(step)
+    } else steps.push(exactly(token.replace(/^\\/, '')))
+  }
+  return steps
+}
+
+/** Nothing, or any text that ends with a slash. */
+const anyDirectories: readonly Step[] = [{ accepts: () => false, repeats: true, skip: 2 }, anything, exactly('/')]
+
+/** The text between brackets. As in Go, `^` negates it, and `!` does not. */
+function compileClass(text: string): Step | undefined {
+  const items = text.replace(/^\^/, '')
+  const found = [...items.matchAll(/(?:\\(.)|([^\\-]))(?:-(?:\\(.)|([^\\-])))?/gsuy)]
+  if (items === '' || found.map(([whole]) => whole).join('') !== items) return undefined
+  const ranges = found.map(([, escapedLow, low = escapedLow ?? '', escapedHigh, high = escapedHigh ?? low]) => ({
+    low,
+    high,
+  }))
+  return {
+    accepts: (character) =>
+      ranges.some(({ low, high }) => low <= character && character <= high) !== text.startsWith('^'),
   }
 }
 
 /** `match`: the pattern matches the path or a directory above it. `below`: it may match something inside. */
-function overlap(parts: readonly string[], names: readonly string[]): 'match' | 'below' | 'none' {
-  const withSkips = (positions: readonly number[]): readonly number[] => {
-    const all = new Set(positions)
-    for (const position of all) if (parts[position] === '**') all.add(position + 1)
-    return [...all]
+function overlapOf(steps: readonly Step[], path: string): 'match' | 'below' | 'none' {
+  const withSkips = (reached: readonly number[]): ReadonlySet<number> => {
+    const all = new Set(reached)
+    for (const at of all) if (steps[at]?.repeats) all.add(at + 1).add(at + 1 + (steps[at].skip ?? 0))
+    return all
   }
   let positions = withSkips([0])
-  for (const name of names) {
+  for (const character of `${path}/`) {
+    if (character === '/' && positions.has(steps.length)) return 'match'
     positions = withSkips(
-      positions.flatMap((at) => (parts[at] === '**' ? at : matchGlob(parts[at] ?? '', name) ? at + 1 : [])),
+      [...positions].flatMap((at) => (steps[at]?.accepts(character) ? at + (steps[at].repeats ? 0 : 1) : [])),
     )
-    if (positions.includes(parts.length)) return 'match'
+    if (positions.size === 0) return 'none'
   }
-  return positions.length > 0 ? 'below' : 'none'
+  return 'below'
 }

@@ -126,12 +126,18 @@ function writeLocalContext(context: Context, { name, unit }: Target, build: Buil
   if (inline?.substitutions.some(({ source }) => source === 'file'))
     problems.error(inline.at, 'every machine could read the values of .env in dockerfile_inline', 'pass them with args')
   const path = inline === undefined ? written.path : addPlainFile(context, `${name}.Dockerfile`, text, inline.at)
-  const ignoreFile = joinPath(root.path, '.dockerignore')
-  const isIgnored = parseDockerignore(read(`${path}.dockerignore`) ?? read(ignoreFile) ?? '')
+  const usualIgnoreFile = joinPath(root.path, '.dockerignore')
+  const ignoreFile = project.directory.get(`${path}.dockerignore`) ? `${path}.dockerignore` : usualIgnoreFile
+  const patterns = project.directory.get(ignoreFile) ? read(ignoreFile) : ''
+  if (patterns === undefined)
+    return problems.error(at, `./${ignoreFile} cannot be read`, 'make it a text file of at most 1 MiB in the directory')
+  const verdictOf = parseDockerignore(ignoreFile, patterns, problems)
   const rules = { at, remedy: 'leave it out with .dockerignore, or build the image elsewhere and name it with image' }
   const hidden = ship(context, root.path, {
     ...rules,
-    isIgnored: (each, entry) => each !== ignoreFile && isIgnored(each.slice(joinPath(root.path, '').length), entry),
+    // podman applies the patterns again, to the files that other services ship below the context.
+    verdictOf: (each) =>
+      each === usualIgnoreFile ? 'included' : verdictOf(each.slice(joinPath(root.path, '').length)),
   })
   ship(context, path, rules)
   for (const each of [root.path || '.', path, ...hidden]) unit.add('X-Fleet', 'File', quoteFleetPath(each), at)

@@ -1,15 +1,17 @@
 /** Decides which files of the project's directory travel with the units. */
+import { isPathWithin } from '@cluster/prelude'
 import { escapeSpecifiers, fileNameOf, holdsPrivateKey } from '@cluster/unit-file/internal'
 import { type DirectoryEntry, joinPath, readBytes, textBytesMax } from '../directory.ts'
 import type { Place } from '../problem.ts'
 import type { Context } from './context.ts'
+import type { IgnoreVerdict } from './dockerignore.ts'
 
 export type ShippingRules = {
   readonly at: Place
   /** What to do about a file that cannot travel. */
   readonly remedy: string
   readonly bytesMax?: number
-  readonly isIgnored?: (path: string, entry: DirectoryEntry) => boolean
+  readonly verdictOf?: (path: string) => IgnoreVerdict
 }
 
 const entriesMax = 15_000
@@ -41,7 +43,7 @@ export function privacyOf(entry: DirectoryEntry): string | undefined {
 export function ship(
   context: Context,
   start: string,
-  { at, remedy, bytesMax = Infinity, isIgnored }: ShippingRules,
+  { at, remedy, bytesMax = Infinity, verdictOf }: ShippingRules,
 ): readonly string[] {
   const { project, problems, shipped } = context
   const hidden: string[] = []
@@ -49,7 +51,9 @@ export function ship(
   let totalBytes = 0
   for (const path of open) {
     const entry = project.directory.get(path)
-    if (entry === undefined || (path !== start && isIgnored?.(path, entry))) continue
+    const verdict = (path !== start && verdictOf?.(path)) || 'included'
+    if (entry === undefined || verdict === 'excluded' || (verdict === 'searched' && entry.kind !== 'directory'))
+      continue
     if (entry.kind === 'file' && isWithheld(context, path, entry)) {
       const message = `${path} is not copied with ./${start}, because it holds variables or secrets`
       if (!/^[^/]*\.ya?ml$/.test(path)) problems.warn(at, message, 'if a container needs it, mount that file by itself')
@@ -66,12 +70,12 @@ export function ship(
       )
       return []
     }
-    if (entry.kind !== 'masked') shipped.add(path)
+    if (entry.kind !== 'masked' && verdict === 'included') shipped.add(path)
     if (start === '' && /^\.[^/]*$/.test(path)) hidden.push(path)
     for (const name of entry.kind === 'directory' ? entry.names.toSorted() : [])
       if (name !== '.git') open.push(joinPath(path, name))
   }
-  return hidden
+  return hidden.filter((name) => [...shipped].some((path) => isPathWithin(path, name)))
 }
 
 /** Quotes a path for the keys of `[X-Fleet]` that take a list. */

@@ -5,6 +5,7 @@
 import type { Place, Problems } from '../problem.ts'
 import type { Value } from '../value.ts'
 import { interpolate, type Lookup } from './interpolate.ts'
+import type { SizeLimit } from './size-limit.ts'
 
 const statement = /(?:\s|#[^\n]*)*(?:export[^\S\n]+)?([^=:\n]*)([=:\n]|$)[^\S\n]*/y
 const quotedValues = { '"': /"([^"\\]*(?:\\.[^"\\]*)*)"/sy, "'": /'([^'\\]*(?:\\.[^'\\]*)*)'/sy }
@@ -25,6 +26,7 @@ export function parseDotenv(
   text: string,
   lookup: Lookup,
   problems: Problems,
+  fits: SizeLimit,
 ): ReadonlyMap<string, Value> {
   const values = new Map<string, Value>()
   let [position, counted, line] = [0, 0, 1]
@@ -65,6 +67,7 @@ export function parseDotenv(
       break
     }
     const value = /[=:]/.test(separator) ? readValue(at) : lookup(name)
+    if (!fits(value?.length ?? 0, at)) break
     if (value !== undefined && name !== '') values.set(name, fromFile(name, value, at))
   }
   return values

@@ -6,7 +6,7 @@ import { literal, type Value } from '../value.ts'
 import { fromFile, parseDotenv, parseRawEnv } from './dotenv.ts'
 import { interpolate, type Lookup } from './interpolate.ts'
 import { mergeDocuments } from './merge.ts'
-import { type ReadContext, texts } from './readers.ts'
+import { checkName, type ReadContext, texts } from './readers.ts'
 import {
   type FileDefinition,
   type Network,
@@ -16,6 +16,7 @@ import {
   topLevel,
   type Volume,
 } from './schema.ts'
+import { createSizeLimit, type SizeLimit } from './size-limit.ts'
 import { parseYaml, type YamlNode } from './yaml-nodes.ts'
 
 /** A file from outside the project's directory. `path` appears in problems. */
@@ -56,6 +57,7 @@ export type Project = {
 
 type Loader = ReadContext & {
   readonly lookup: Lookup
+  readonly fits: SizeLimit
   /** Returns the text of a file of the project; `undefined` if it is absent or was refused. */
   readonly read: (path: string, at: Place) => string | undefined
 }
@@ -64,27 +66,29 @@ type Loader = ReadContext & {
 function readFiles(options: LoadOptions) {
   const { directory, file, overrides = [] } = options
   const problems = createProblems()
+  const fits = createSizeLimit(problems)
   const inputs = new Map([options.envFile ?? [], overrides].flat().map(({ path, text }) => [path, text]))
   const read = (path: string, at: Place = { path, line: 1 }): string | undefined => {
     const entry = directory.get(path)
     const content = entry && readBytes(entry, textBytesMax)
+    if (content?.ok && !fits(content.value.length, at)) return ''
     if (!content?.ok) return content && problems.error(at, `${path}: ${content.error.why}`, content.error.remedy)
     const text = new TextDecoder().decode(content.value)
     inputs.set(path, text)
     return text.includes('\0') ? problems.error(at, `${path} is not text in UTF-8`, 'save it as UTF-8') : text
   }
   const envText = options.envFile?.text ?? read('.env')
-  const variables = parseDotenv(options.envFile?.path ?? '.env', envText ?? '', () => undefined, problems)
+  const variables = parseDotenv(options.envFile?.path ?? '.env', envText ?? '', () => undefined, problems, fits)
   const top = { path: file, line: 1 }
   if (directory.get(file) === undefined) problems.error(top, 'there is no such file', 'check the name')
   const texts = [file, ...overrideOf(file, directory)]
     .map((path) => ({ path, text: read(path) ?? '' }))
     .concat(overrides)
-  const parse = (toValue: (text: string, at: Place) => Value) =>
-    mergeDocuments(texts.flatMap(({ path, text }) => parseYaml(path, text, toValue, problems)))
+  const parse = (toValue: (text: string, at: Place) => Value, limit: SizeLimit) =>
+    mergeDocuments(texts.flatMap(({ path, text }) => parseYaml(path, text, toValue, problems, limit)))
 
   // The name is itself a variable, so a first pass finds it.
-  const written = childOf(parse(literal), 'name')
+  const written = childOf(parse(literal, createSizeLimit(problems)), 'name')
   const given =
     variables.get('COMPOSE_PROJECT_NAME')?.text ||
     (written?.kind === 'scalar' &&
@@ -95,7 +99,7 @@ function readFiles(options: LoadOptions) {
       .toLowerCase()
       .replace(/[^a-z\d_-]/g, '')
       .replace(/^[_-]+/, '')
-  return { name, given, problems, inputs, read, envText, variables, top, parse }
+  return { name, given, problems, fits, inputs, read, envText, variables, top, parse }
 }
 
 /** The name that `loadProject` gives a project. It is found also if the project has errors, such as a missing variable. */
@@ -108,20 +112,21 @@ export const readProjectName = (options: LoadOptions): string => readFiles(optio
  */
 export function loadProject(options: LoadOptions): Result<Project, readonly ComposeProblem[]> {
   const { directory } = options
-  const { name, given, problems, inputs, read, envText, variables, top, parse } = readFiles(options)
+  const { name, given, problems, fits, inputs, read, envText, variables, top, parse } = readFiles(options)
   // `$PWD/data` is a common way to write `./data`, and root runs the containers.
   const defaults = new Map(Object.entries({ PWD: '.', HOME: '/root' }))
   const lookup: Lookup = (variable) =>
     variable === 'COMPOSE_PROJECT_NAME' ? name : (variables.get(variable)?.text ?? defaults.get(variable))
-  const root = problems.hasErrors() ? undefined : parse((text, at) => interpolate(text, at, lookup, problems))
+  const root = problems.hasErrors() ? undefined : parse((text, at) => interpolate(text, at, lookup, problems), fits)
   if (problems.hasErrors()) return err(problems.sorted())
 
-  const loader = { problems, hasEnvFile: envText !== undefined, lookup, read }
+  const loader = { problems, hasEnvFile: envText !== undefined, lookup, read, fits }
   const others = variables.get('COMPOSE_FILE')
   if (others !== undefined)
     problems.warn(others.at, 'COMPOSE_FILE is ignored', 'put the additions into compose.override.yaml')
   const { networks, volumes, secrets, configs } = (root && topLevel(root, loader)) ?? {}
   const services = readServices(childOf(root, 'services'), loader)
+  for (const service of services.values()) countUses(service, root, loader)
   if (services.size === 0 && !problems.hasErrors())
     problems.error(
       top,
@@ -143,6 +148,25 @@ export function loadProject(options: LoadOptions): Result<Project, readonly Comp
 }
 
 const childOf = (node: YamlNode | undefined, key: string) => (node?.kind === 'map' ? node.entries.get(key) : undefined)
+
+/** Counts what a service repeats: the values of its variables, and each top-level definition that it names. */
+function countUses(service: Service, root: YamlNode | undefined, { fits, lookup }: Loader): void {
+  const lengthOf = (node: YamlNode | undefined): number => {
+    if (node?.kind === 'scalar') return node.value.text.length + (lookup(node.value.text)?.length ?? 0)
+    const children = node?.kind === 'map' ? [...node.entries.values()] : node?.kind === 'list' ? node.items : []
+    return children.reduce((sum, child) => sum + child.key.length + 1 + lengthOf(child), 0)
+  }
+  const named = {
+    networks: service.networks?.size ? [...service.networks.keys()] : ['default'],
+    volumes: service.volumes?.map(({ source }) => source),
+    secrets: service.secrets?.map(({ source }) => source?.text),
+    configs: service.configs?.map(({ source }) => source?.text),
+  }
+  for (const [kind, names = []] of Object.entries(named))
+    for (const name of names) if (!fits(lengthOf(childOf(childOf(root, kind), name ?? '')), service.at)) return
+  for (const { text, at } of [...service.environment.values(), ...(service.build?.args.values() ?? [])])
+    fits(text.length, at)
+}
 
 /** Compose takes the first override that exists, whichever default name the main file has. */
 function overrideOf(file: string, directory: ProjectDirectory): readonly string[] {
@@ -178,8 +202,7 @@ function readServices(node: YamlNode | undefined, loader: Loader): ReadonlyMap<s
       }
       continue
     }
-    if (!/^[\w.-]+$/.test(name))
-      problems.error(child.at, `${name} cannot be the name of a service`, 'use letters, digits, ".", "_" and "-"')
+    checkName(child, 'service', loader)
     const keys = service(child, loader)
     if (keys !== undefined) services.set(name, resolveVariables(keys, loader))
   }
@@ -216,7 +239,7 @@ function resolveVariables({ environment, env_file = [], build, ...keys }: Servic
 
 function readEnvFile(
   { at, path: written, required, format }: NonNullable<ServiceKeys['env_file']>[number],
-  { problems, lookup, read }: Loader,
+  { problems, lookup, read, fits }: Loader,
 ): ReadonlyMap<string, Value> {
   const resolved = resolvePath(written?.text ?? '')
   if (resolved.kind !== 'project') {
@@ -226,7 +249,7 @@ function readEnvFile(
   const { path } = resolved
   const text = read(path, at)
   if (text !== undefined)
-    return format === undefined ? parseDotenv(path, text, lookup, problems) : parseRawEnv(path, text, lookup)
+    return format === undefined ? parseDotenv(path, text, lookup, problems, fits) : parseRawEnv(path, text, lookup)
   if (required?.value !== false)
     problems.error(at, `the env file ${path} cannot be read`, 'create it, or write required: false')
   return new Map()

@@ -97,6 +97,19 @@ export const mapOf =
     return new Map(entries.flatMap(([key, value]) => (value === undefined ? [] : [[key, value]])))
   }
 
+/** Refuses a key that is no plain name. It becomes part of the names of files. The pattern is that of Compose's schema. */
+export function checkName({ key, at }: YamlNode, kind: string, { problems }: ReadContext): void {
+  if (!/^[\w.-]+$/.test(key))
+    problems.error(at, `${key} cannot be the name of a ${kind}`, 'use letters, digits, ".", "_" and "-"')
+}
+
+/** The top-level definitions of one kind, by name. */
+export const definitionsOf = <T>(kind: string, read: Reader<T>): Reader<ReadonlyMap<string, T>> =>
+  mapOf((node, context) => {
+    checkName(node, kind, context)
+    return read(node, context)
+  })
+
 /** Chooses a reader by the form of the node. */
 export const either =
   <T>(scalar: Reader<T>, other: Reader<T>): Reader<T> =>

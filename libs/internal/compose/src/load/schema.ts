@@ -8,6 +8,7 @@ import { port } from './ports.ts'
 import {
   boolean,
   decimal,
+  definitionsOf,
   duration,
   each,
   either,
@@ -264,9 +265,10 @@ const fileDefinition = fields({
 /** The top level, except `name` and `services`, which the loader reads in steps of their own. */
 export const topLevel = fields({
   ...each(['version', 'name', 'services'], noEffect),
-  networks: mapOf(network),
-  volumes: mapOf(volume),
-  ...each(['secrets', 'configs'], mapOf(fileDefinition)),
+  networks: definitionsOf('network', network),
+  volumes: definitionsOf('volume', volume),
+  secrets: definitionsOf('secret', fileDefinition),
+  configs: definitionsOf('config', fileDefinition),
   include: refused('copy the services into this file, or apply each project by itself'),
   models: refused('remove it: it needs Docker'),
 })

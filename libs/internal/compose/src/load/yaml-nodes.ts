@@ -13,6 +13,7 @@ import {
 } from 'yaml'
 import type { Place, Problems } from '../problem.ts'
 import type { Value } from '../value.ts'
+import type { SizeLimit } from './size-limit.ts'
 
 export type YamlNode = {
   /** The line of its key, or of its item in a list. */
@@ -37,6 +38,7 @@ export function parseYaml(
   text: string,
   toValue: (text: string, at: Place) => Value,
   problems: Problems,
+  fits: SizeLimit,
 ): readonly YamlNode[] {
   const { documents, lineCounter } = parseLeniently(text)
   const placeOf = (offset = 0): Place => ({ path, line: Math.max(lineCounter.linePos(offset).line, 1) })
@@ -53,6 +55,7 @@ export function parseYaml(
       problems.error(placeOf(), 'the file is too large or too deep with its aliases expanded', 'use fewer aliases')
       return { ...base, kind: 'null' }
     }
+    if (!fits(key.length, at)) return { ...base, kind: 'null' }
     if (isSeq<ParsedNode>(node))
       return {
         ...base,
@@ -61,7 +64,11 @@ export function parseYaml(
       }
     if (!isMap<ParsedNode>(node)) {
       const text = isScalar(node) ? textOf(node) : undefined
-      return text === undefined ? { ...base, kind: 'null' } : { ...base, kind: 'scalar', value: toValue(text, at) }
+      if (text === undefined) return { ...base, kind: 'null' }
+      const value = toValue(text, at)
+      return fits(Math.max(text.length, value.text.length), at)
+        ? { ...base, kind: 'scalar', value }
+        : { ...base, kind: 'null' }
     }
     const [own, merged] = [new Map<string, YamlNode>(), new Map<string, YamlNode>()]
     for (const pair of node.items) {
@@ -107,10 +114,13 @@ function parse(text: string) {
   const options = {
     lineCounter,
     schema: 'failsafe',
+    // Otherwise `!!merge <<` is a symbol, and `!!timestamp` a date.
+    resolveKnownTags: false,
+    customTags: ['binary' as const],
     prettyErrors: false,
     uniqueKeys: false,
-    logLevel: 'silent',
-  } as const
+    logLevel: 'silent' as const,
+  }
   const documents = parseAllDocuments(text, options)
   return { lineCounter, documents, error: documents.map(firstErrorOf).find((error) => error !== undefined) }
 }
