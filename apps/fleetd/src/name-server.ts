@@ -23,7 +23,7 @@ void createLogger({ name: 'fleet-dns', level: 'info', format: 'journal' }).then(
       const { listen, zone: path } = readArguments()
       const zone = followZoneFile(path, { clock, log })
       zone()
-      const machine = { upstreams: followUpstreams(clock), mayForward: followLocalClients(clock) }
+      const machine = { upstreams: followUpstreams(clock), mayAsk: followLocalClients(clock) }
       const metricsAddress = process.env['FLEET_DNS_METRICS_LISTEN']
       const metrics = metricsAddress
         ? await (await import('./name-server-metrics.ts')).serveNameServerMetrics(metricsAddress, zone, log)

@@ -91,9 +91,10 @@ describe('without systemd-resolved', () => {
     )
   })
 
-  it('forwards nothing for another machine', async () => {
+  it('answers and forwards nothing for another machine', async () => {
     const ask = `ip route replace 169.254.53.53 via 172.30.0.12; dig @169.254.53.53 ${upstream.name}`
     expect(await cluster.sh('m1', ask)).toContain('status: REFUSED')
+    expect(await cluster.sh('m1', 'dig @169.254.53.53 fleet-dns.cluster.internal')).toContain('status: REFUSED')
   })
 
   it("takes the servers of a new lease in dhclient's hook", async () => {

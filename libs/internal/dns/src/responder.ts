@@ -21,7 +21,7 @@ export type Responder = (packet: Buffer, client: string, transport: Transport) =
 export type ResponderOptions = {
   readonly zone: () => ZoneState
   readonly forwarder: Forwarder
-  readonly mayForward: (client: string) => boolean
+  readonly mayAsk: (client: string) => boolean
   readonly clock: Clock
   readonly random: Random
   readonly log: Logger
@@ -34,7 +34,7 @@ export const pendingForwardsMax = { total: 2048, perClient: 512 }
 const codeNames = ['NOERROR', 'FORMERR', 'SERVFAIL', 'NXDOMAIN', 'NOTIMP', 'REFUSED']
 
 export function createResponder(options: ResponderOptions): Responder {
-  const { zone, forwarder, mayForward, clock, random, log, meter = silentMeter } = options
+  const { zone, forwarder, mayAsk, clock, random, log, meter = silentMeter } = options
   const responses = meter.counter('fleet_dns_responses_total', 'Responses, by who decided them and by their code', [
     'source',
     'rcode',
@@ -73,10 +73,11 @@ export function createResponder(options: ResponderOptions): Responder {
     if (query.type === 'AXFR' || query.type === 'IXFR')
       return count('server', writeResponse(query, responseCodes.refused))
     const isStatus = query.type === 'TXT' && query.labels.join('.') === statusName
-    if (!isStatus && isClusterQuery(query)) return count('zone', answerQuery(zone().zone, query, transport, random))
+    // A probe that has looped comes back from an upstream server, which may be on another machine.
     if (forwarder.catchProbe(query)) return writeResponse(query, responseCodes.nameError)
-    if (!mayForward(client))
+    if (!mayAsk(client))
       return reject(query, responseCodes.refused, 'query refused: not from this machine or its containers', client)
+    if (!isStatus && isClusterQuery(query)) return count('zone', answerQuery(zone().zone, query, transport, random))
     if (!pending.acquire(client))
       return reject(
         query,

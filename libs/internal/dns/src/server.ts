@@ -37,8 +37,8 @@ export type NameServerOptions = {
   readonly zone: () => ZoneState
   /** The servers for all other names, in the order in which they are asked. Default: none. */
   readonly upstreams?: () => readonly Endpoint[]
-  /** Whether the queries of this address are forwarded. Default: only those of loopback addresses. */
-  readonly mayForward?: (client: string) => boolean
+  /** Whether the queries of this address are answered or forwarded; others are refused. Default: only those of loopback addresses. */
+  readonly mayAsk?: (client: string) => boolean
   readonly clock?: Clock
   readonly random?: Random
   readonly log?: Logger
@@ -65,14 +65,14 @@ export async function openNameServer({
   listen,
   zone,
   upstreams = () => [],
-  mayForward = (client) => client.startsWith('127.') || client === '::1',
+  mayAsk = (client) => client.startsWith('127.') || client === '::1',
   clock = systemClock,
   random = systemRandom,
   log = silentLogger,
   meter,
 }: NameServerOptions): Promise<NameServer> {
   const forwarder = createForwarder({ upstreams, exchange, clock, log })
-  const respond = createResponder({ zone, forwarder, mayForward, clock, random, log, meter })
+  const respond = createResponder({ zone, forwarder, mayAsk, clock, random, log, meter })
   const sending = new Set<Promise<void>>()
   const connections = new Set<Socket>()
   const quota = createQuota(connectionsMax)

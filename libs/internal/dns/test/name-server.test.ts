@@ -55,11 +55,11 @@ function createWorld(servers: Record<string, Behaviour> = {}, state: ZoneState =
     clock,
     log: silentLogger,
   })
-  const mayForward = (client: string) => client.startsWith('127.')
+  const mayAsk = (client: string) => client.startsWith('127.')
   const respond = createResponder({
     zone: () => state,
     forwarder,
-    mayForward,
+    mayAsk,
     clock,
     random: seededRandom(1),
     log: silentLogger,
@@ -90,6 +90,12 @@ it('counts each response by its source and code', async () => {
   ])
 })
 
+it('tells a computer on the same link no name of the cluster', () => {
+  const { respond } = createWorld({})
+  const answerTo = (client: string) => read(respond(queryFor('web.cluster.internal'), client, 'udp'))
+  expect([answerTo(local).code, answerTo('10.9.9.9')]).toMatchObject([noError, { code: refused, answers: [] }])
+})
+
 const read = (response: unknown) => {
   if (!(response instanceof Buffer)) throw new Error('no response')
   const { answers = [], authorities = [], additionals = [], ...header } = dnsPacket.decode(response)
@@ -100,7 +106,7 @@ const read = (response: unknown) => {
 describe('answers', () => {
   const { respond } = createWorld()
   const ask = (name: string, type?: RecordType, more?: Packet, transport: Transport = 'udp') =>
-    read(respond(queryFor(`${name}cluster.internal`, type, more), '192.0.2.1', transport))
+    read(respond(queryFor(`${name}cluster.internal`, type, more), local, transport))
 
   it.each<[string, RecordType, readonly string[]]>([
     ['web.', 'A', ['10.0.0.1']],
@@ -313,7 +319,7 @@ describe('forwarding', () => {
       close: () => undefined,
     }
     const ports = { clock: createManualClock(), random: seededRandom(1), log: silentLogger }
-    const respond = createResponder({ ...ports, zone: () => ({}), forwarder, mayForward: () => true })
+    const respond = createResponder({ ...ports, zone: () => ({}), forwarder, mayAsk: () => true })
     const query = queryFor('a.org')
     const flood = (client: string) =>
       Array.from({ length: 513 }, () => respond(query, client, 'udp')).filter((each) => each instanceof Promise)
@@ -467,7 +473,7 @@ describe('on sockets', () => {
   })
 
   it('answers queries that arrive in pieces over TCP, and forwards them past a closed port', async () => {
-    const upstream = await open({ mayForward: () => false })
+    const upstream = await open({ mayAsk: () => false })
     const socket = connectTo(await open({ upstreams: () => [{ address: '127.0.0.9', port: upstream.port }, upstream] }))
     const bytes = Buffer.concat([queryFor('web.cluster.internal'), queryFor('example.org')].map(frame))
     socket.write(bytes.subarray(0, 1), () => socket.end(bytes.subarray(1)))

@@ -12,7 +12,7 @@ let current: Zone = zone
 const respond = createResponder({
   zone: () => ({ zone: current }),
   forwarder: { forward: async () => undefined, catchProbe: () => false, status: async () => [], close: () => {} },
-  mayForward: () => false,
+  mayAsk: (client) => client === '127.0.0.1',
   clock: systemClock,
   random: seededRandom(1),
   log: silentLogger,
@@ -21,17 +21,23 @@ const respond = createResponder({
 const forwarded = readQuery(queryFor('example.org'))
 const ofZone = [queryFor('web.cluster.internal', 'AAAA'), queryFor('_http._tcp.web.cluster.internal', 'SRV')]
 
+const senders = [
+  ['127.0.0.1', 'udp'],
+  ['127.0.0.1', 'tcp'],
+  ['192.0.2.1', 'udp'],
+] as const
+
 /** Gives the response's code and flags. Throws unless the response is well-formed, fits, and would not be answered. */
 function checkPacket(packet: Buffer): string {
   const reading = readQuery(packet)
   const sizeMax = reading.kind === 'query' && reading.query.edns !== undefined ? 8192 : 512
-  const ways = (['udp', 'tcp'] as const).map((transport) => {
-    const response = respond(packet, '192.0.2.1', transport)
+  const ways = senders.map(([client, transport]) => {
+    const response = respond(packet, client, transport)
     if (!(response instanceof Buffer)) return 'ignored'
     const { id, type, flags, answers = [] } = dnsPacket.decode(response)
     expect([id, type, dnsPacket.decode.bytes]).toEqual([packet.readUInt16BE(), 'response', response.length])
     expect(response.length).toBeLessThanOrEqual(transport === 'udp' ? sizeMax : 0xffff)
-    expect(respond(response, '192.0.2.1', transport)).toBeUndefined()
+    expect(respond(response, client, transport)).toBeUndefined()
     if (reading.kind === 'query') expect(isResponseTo(reading.query, packet.readUInt16BE(), response)).toBe(true)
     return `${responseCodeOf(response)} ${flags} ${answers[0]?.type}`
   })
