@@ -4,7 +4,7 @@ import { createMvccStore, createStore, snapshotVersion } from '@cluster/kv-store
 import { byteStringOf, type Logger, yieldToEventLoop } from '@cluster/prelude'
 import { setCommand } from './replica/commands.ts'
 import type { Replica } from './replica/replica.ts'
-import { snapshotParts } from './replica/store-machine.ts'
+import { backupParts } from './replica/store-machine.ts'
 
 /** The whole content of a store, for a backup. Writes go on while its parts are read. */
 export type StoreDump = {
@@ -21,7 +21,7 @@ export const dumpStore = ({ appliedIndex, appliedTerm, store, v3 }: Replica): St
   index: appliedIndex,
   term: appliedTerm,
   version: snapshotVersion,
-  parts: snapshotParts({ store, mvcc: v3.store }),
+  parts: backupParts({ store, mvcc: v3.store }),
 })
 
 /**
@@ -39,6 +39,6 @@ export async function dumpEntries({ entries }: KvSnapshot, nowMs: number, log: L
   }
   if (omitted.length > 0)
     log.warn('the backup lacks keys that are below a value', { count: omitted.length, first: omitted[0] })
-  const parts = snapshotParts({ store, mvcc: createMvccStore() })
+  const parts = backupParts({ store, mvcc: createMvccStore() })
   return { index: entries.length + 1, term: 1, version: snapshotVersion, parts }
 }

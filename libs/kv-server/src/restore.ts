@@ -1,6 +1,6 @@
 /**
  * Writes a data directory from the content of another store: keys with their indexes and TTLs, users, roles, the auth
- * flag and all of v3. The membership is not copied, so the directory starts a new cluster.
+ * flag and all of v3. The membership and the key for tokens are not copied, so the directory starts a new cluster.
  */
 import { createHash, type Hash, randomBytes } from 'node:crypto'
 import { snapshotVersion } from '@cluster/kv-store'
@@ -16,7 +16,7 @@ import type { StoreDump } from './dump.ts'
 import { KvServerError } from './errors.ts'
 import { deriveClusterId } from './membership.ts'
 import { createMembershipStore } from './replica/membership-store.ts'
-import { createStoresRestorer, snapshotParts } from './replica/store-machine.ts'
+import { backupParts, createStoresRestorer } from './replica/store-machine.ts'
 import type { StoresAtEntry } from './replica/stores.ts'
 
 /** The newest `version` of a dump that `restoreStoreDirectory` reads. */
@@ -91,7 +91,7 @@ export async function writeStoreFiles(
     const writer = await snapshots.create(at)
     const write = (part: Uint8Array) => writer.write(hashPart(written, part))
     await write(encodeSnapshotMetadata({ formatVersion: 1, ...at, timeMs: nowMs, configuration, incarnation: null }))
-    for (const part of snapshotParts({ store, mvcc })) await write(part)
+    for (const part of backupParts({ store, mvcc })) await write(part)
     await writer.commit()
     const read = createHash('sha256')
     for await (const part of snapshots.read(at)) hashPart(read, part)

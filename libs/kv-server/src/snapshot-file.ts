@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto'
 import { assert } from '@cluster/prelude'
-import { createV3AuthReader } from './auth/v3-state.ts'
+import { createV3AuthReader, withoutTokenKey } from './auth/v3-state.ts'
 import { toEtcdBuckets } from './etcd-files/backend.ts'
 import { type BucketEntries, encodeBoltPages, measureBoltFile } from './etcd-files/bolt-writer.ts'
 import { toOwnBuckets } from './etcd-files/own-buckets.ts'
@@ -27,7 +27,11 @@ export function* encodeSnapshotFile(
   { store, mvcc, index, term }: StoresAtEntry,
   content: 'all' | 'v3' = 'all',
 ): Generator<SnapshotChunk, void> {
-  const [history, measuredTree, sentTree] = [mvcc.pinHistory(), store.snapshot(), store.snapshot()]
+  const [history, measuredTree, sentTree] = [
+    mvcc.pinHistory(),
+    store.snapshot(withoutTokenKey),
+    store.snapshot(withoutTokenKey),
+  ]
   try {
     const [summary, auth] = [{ revision: mvcc.revision, keys: mvcc.stats.keys }, createV3AuthReader(store)()]
     const bucketsWith = (tree: typeof sentTree): BucketEntries => ({

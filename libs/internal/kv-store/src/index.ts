@@ -29,6 +29,7 @@ export type {
   Listing,
   ReadOptions,
   ReadResult,
+  Redaction,
   SnapshotChunkIterator,
   Store,
   StoreCommandResult,

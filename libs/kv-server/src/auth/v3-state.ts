@@ -2,7 +2,7 @@
  * The users, roles and auth flag of the v3 API. They are one JSON document in the tree, outside the clients' keys, so a
  * change is atomic, and snapshots and backups have it. Format: docs/formats/keyspace.md.
  */
-import type { Store } from '@cluster/kv-store'
+import type { Redaction, Store } from '@cluster/kv-store'
 import { assert, type ByteString, byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
 import { setCommand } from '../replica/commands.ts'
 import { proposeAndWait } from '../replica/commit.ts'
@@ -19,7 +19,7 @@ export type V3Permission = {
 export type V3User = { readonly hash?: string | undefined; readonly roles: readonly string[] }
 
 export type V3AuthState = {
-  /** The key that signs tokens. It is set exactly while authentication is enabled. */
+  /** The key that signs tokens. It is set exactly while authentication is enabled, and may be `noTokenKey`. */
   readonly tokenKey: string | undefined
   readonly revision: number
   readonly users: ReadonlyMap<string, V3User>
@@ -39,6 +39,9 @@ export const isRoot = (user: V3User | undefined): boolean => user?.roles.include
 
 const path = '/3/auth'
 
+/** The key of a restored or imported store. No token is valid with it, and the first login replaces it. */
+export const noTokenKey = ''
+
 function decode(stored: ByteString | undefined): V3AuthDraft {
   const { tokenKey, revision = 1, users, roles } = JSON.parse(decodeUtf8ByteString(stored ?? '{}'))
   return { tokenKey, revision, users: new Map(users), roles: new Map(roles) }
@@ -46,6 +49,15 @@ function decode(stored: ByteString | undefined): V3AuthDraft {
 
 const encode = ({ tokenKey, revision, users, roles }: V3AuthState): ByteString =>
   byteStringOf(JSON.stringify({ tokenKey, revision, users: [...users], roles: [...roles] }))
+
+/** Keeps the key out of every copy of the store that leaves the members. With it, a copy would be enough to sign a token. */
+export const withoutTokenKey: Redaction = {
+  path,
+  redact(stored) {
+    const state = decode(stored)
+    return state.tokenKey === undefined ? stored : encode({ ...state, tokenKey: noTokenKey })
+  },
+}
 
 /** Stores an imported state in a tree that no member runs yet. The tree of a kvd's snapshot has its own already. */
 export function loadV3Auth(store: Store, state: V3AuthState, index: number): void {
@@ -79,10 +91,12 @@ export async function changeV3Auth(
   for (;;) {
     const stored = replica.store.valueOf(path)
     const draft = decode(stored)
-    const before = encode(draft)
+    const [before, rightsBefore] = [encode(draft), withoutTokenKey.redact(encode(draft))]
     change(draft)
     if (encode(draft) === before) return
-    const value = encode({ ...draft, revision: draft.revision + 1 })
+    // A new key alone is no change that clients see, and a new revision would end their JSON Web Tokens.
+    const hasOtherRights = withoutTokenKey.redact(encode(draft)) !== rightsBefore
+    const value = encode({ ...draft, revision: draft.revision + Number(hasOtherRights) })
     const common = { path, value, deadlineMs: undefined }
     const outcome = await proposeAndWait(
       replica,

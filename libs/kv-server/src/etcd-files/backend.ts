@@ -3,7 +3,6 @@
  *
  * @see docs/formats/etcd-files.md
  */
-import { createHash } from 'node:crypto'
 import { keyValue } from '@cluster/etcd-api'
 import { field, message } from '@cluster/grpc'
 import {
@@ -15,7 +14,7 @@ import {
   type PinnedHistory,
 } from '@cluster/kv-store'
 import { excerpt, isClusterError } from '@cluster/prelude'
-import type { V3AuthState, V3Permission, V3User } from '../auth/v3-state.ts'
+import { noTokenKey, type V3AuthState, type V3Permission, type V3User } from '../auth/v3-state.ts'
 import { bufferLatin1Codec } from '../buffer-latin1.ts'
 import { KvServerError } from '../errors.ts'
 import { damagedBackup, type InputFile } from '../input-file.ts'
@@ -135,10 +134,8 @@ function readAuth(buckets: BoltBuckets): V3AuthState {
     }))
     return [name, granted]
   })
-  // All members that restore this file need the same key. The salted password hashes make it secret.
-  const tokenKey = createHash('sha256').update(JSON.stringify(users)).digest('base64url')
   return {
-    tokenKey: setting('authEnabled') === 1 ? tokenKey : undefined,
+    tokenKey: setting('authEnabled') === 1 ? noTokenKey : undefined,
     revision: setting('authRevision') ?? 1,
     users: new Map(users),
     roles: new Map(roles),

@@ -24,6 +24,7 @@ import type { Latin1Codec } from '@cluster/prelude'
 import { portableLatin1Codec } from '@cluster/prelude'
 import type { CommandIndexAndTime } from '@cluster/replica'
 import type { StateMachine, ZeroCopyCommandCodec } from '@cluster/replica/internal'
+import { withoutTokenKey } from '../auth/v3-state.ts'
 import { clockOffsetPath, readClockOffsetMs } from './clock-offset.ts'
 import { createStoreLeases, type StoreLeases } from './leases.ts'
 import type { LoggedCommand, LoggedOutcome, Stores } from './stores.ts'
@@ -79,6 +80,10 @@ export function applyCommand({ store, mvcc }: Stores, command: LoggedCommand, at
 
 /** The state as of the first read. A part's buffer may be reused for the next part. */
 export const snapshotParts = ({ store, mvcc }: Stores): Iterable<Uint8Array> => joinParts(() => store.snapshot(), mvcc)
+
+/** Like `snapshotParts`, for a copy that is not a member's own: a backup, or the first state of a restored store. */
+export const backupParts = ({ store, mvcc }: Stores): Iterable<Uint8Array> =>
+  joinParts(() => store.snapshot(withoutTokenKey), mvcc)
 
 function* joinParts(openTree: () => SnapshotChunkIterator, mvcc: MvccStore): Iterable<Uint8Array> {
   const [treeParts, mvccParts] = [openTree(), mvcc.snapshot()]

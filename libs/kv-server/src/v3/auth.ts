@@ -4,7 +4,7 @@ import { type EtcdErrorName, type EtcdRequest, etcdError } from '@cluster/etcd-a
 import type { ServerCall } from '@cluster/grpc'
 import { byteStringOf, createSerialQueue, isClusterError } from '@cluster/prelude'
 import type { PasswordChecker, PasswordCheckResult, PasswordHasher } from '../auth/passwords.ts'
-import { changeV3Auth, isRoot, root, type V3AuthDraft, type V3AuthState } from '../auth/v3-state.ts'
+import { changeV3Auth, isRoot, noTokenKey, root, type V3AuthDraft, type V3AuthState } from '../auth/v3-state.ts'
 import { readMembers } from '../membership.ts'
 import { NotCommittedError } from '../replica/commit.ts'
 import { authStateTtlMs, type Service, type V3Context } from './context.ts'
@@ -34,12 +34,30 @@ function found<Value>(value: Value | undefined, error: EtcdErrorName): Value {
   return value
 }
 
+const randomTokenKey = (): string => randomBytes(32).toString('base64url')
+
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
 
 export function createAuthService(context: V3Context, options: AuthServiceOptions): Service {
   const { replica, access, header, linearize } = context
   const { readState, tokens, passwords, hasher } = options
   const enqueue = createSerialQueue()
+
+  const commit = (call: ServerCall, modify: (draft: V3AuthDraft) => void): Promise<void> =>
+    changeV3Auth(replica, modify, call.signal).catch((error: unknown) => {
+      throw error instanceof NotCommittedError ? toGrpcError({ kind: 'failed', failure: error.failure }) : error
+    })
+
+  /** The members of a restored store must begin with the same state, so its key is made later, through the log. */
+  async function ensureTokenKey(call: ServerCall): Promise<string | undefined> {
+    if (readState().tokenKey === noTokenKey)
+      await enqueue(() =>
+        commit(call, (draft) => {
+          if (draft.tokenKey === noTokenKey) draft.tokenKey = randomTokenKey()
+        }),
+      )
+    return readState().tokenKey
+  }
 
   /** Changes run one after the other, on the newest state, and only if the caller is still root in that state. */
   function change(call: ServerCall, modify: (draft: V3AuthDraft) => void) {
@@ -50,9 +68,7 @@ export function createAuthService(context: V3Context, options: AuthServiceOption
         context.authorize(call, { kind: 'method', name: 'authEnable' })
         modify(draft)
       }
-      await changeV3Auth(replica, modifyAsRoot, call.signal).catch((error: unknown) => {
-        throw error instanceof NotCommittedError ? toGrpcError({ kind: 'failed', failure: error.failure }) : error
-      })
+      await commit(call, modifyAsRoot)
       return { header: header() }
     })
   }
@@ -98,7 +114,7 @@ export function createAuthService(context: V3Context, options: AuthServiceOption
         await new Promise<void>((resolve) => context.timers.after(enableDelayMs, resolve))
       return await change(call, (draft) => {
         checkRoot(draft)
-        draft.tokenKey ??= randomBytes(32).toString('base64url')
+        draft.tokenKey ??= randomTokenKey()
       })
     },
     authDisable: (_, call) =>
@@ -109,7 +125,8 @@ export function createAuthService(context: V3Context, options: AuthServiceOption
       const { tokenKey, revision } = await read(call, () => true)
       return { header: header(), enabled: tokenKey !== undefined, authRevision: revision }
     },
-    authenticate: async ({ name, password }, { peer = { kind: 'unix' } }) => {
+    authenticate: async ({ name, password }, call) => {
+      const { peer = { kind: 'unix' } } = call
       check(name.length <= nameBytesMax && password.length <= nameBytesMax, 'authFailed')
       await linearize()
       const state = readState()
@@ -124,7 +141,8 @@ export function createAuthService(context: V3Context, options: AuthServiceOption
         ),
       )
       check(finding === 'right', finding === 'wrong' ? 'authFailed' : 'tooManyRequests')
-      return { header: header(), token: await tokens.issue(state, name) }
+      const tokenKey = await ensureTokenKey(call)
+      return { header: header(), token: await tokens.issue({ ...state, tokenKey }, name) }
     },
 
     userAdd: async (request, call) => {

@@ -53,6 +53,16 @@ describe('a simple token', () => {
     expect(forged.filter((one) => one !== token && tokens.userOf(state, one, false) !== undefined)).toEqual([])
   })
 
+  it('is refused if it is from the future, or signed without a key', () => {
+    const userOf = (issuedMs: number, signing: V3AuthState) =>
+      createTokens(() => 0, 10).userOf(signing, createTokens(() => issuedMs, 10).issue(signing, 'u'), false)
+    expect([userOf(60_000, state), userOf(60_001, state), userOf(0, { ...state, tokenKey: '' })]).toEqual([
+      'u',
+      undefined,
+      undefined,
+    ])
+  })
+
   it('expires when its TTL has passed since its last accepted use', () =>
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.constantFrom(0, 1, 9, 10, 11), fc.boolean(), fc.boolean())), (uses) => {

@@ -9,6 +9,9 @@ import type { V3AuthState } from '../auth/v3-state.ts'
 /** The most tokens whose last use is remembered. Beyond that, the oldest expire as if they had not been used. */
 const usedMax = 100_000
 
+/** The member that has issued a token may be this far ahead. A token of a later time would outlive its TTL. */
+const clockSkewMsMax = 60_000
+
 const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ'
 const timeDigits = 15
 
@@ -53,8 +56,9 @@ export function createTokens(nowMs: () => number, ttlMs: number) {
   function verify(state: V3AuthState, token: string) {
     const digits = token.slice(token.indexOf('.') + 1)
     const name = Buffer.from((digits.slice(timeDigits).match(/.../g) ?? []).map(Number)).toString()
-    if (state.users.get(name)?.hash === undefined) return undefined
     const atMs = Number(digits.slice(0, timeDigits))
+    if (!state.tokenKey || state.users.get(name)?.hash === undefined || atMs > nowMs() + clockSkewMsMax)
+      return undefined
     const [given, expected] = [Buffer.from(token), Buffer.from(sign(state, name, atMs))]
     const isGenuine = given.length === expected.length && timingSafeEqual(given, expected)
     return isGenuine ? { name, state, atMs } : undefined

@@ -130,7 +130,7 @@ describe('an import', () => {
   it("reads etcd's bytes of each bucket", () => {
     const { mvcc, ...rest } = read(buckets)
     const bytesOf = (versions: Iterable<Uint8Array>) => Buffer.concat([...versions]).toString('hex')
-    expect(rest).toEqual({ index: 1000, term: 6, auth: { ...auth, tokenKey: expect.any(String) } })
+    expect(rest).toEqual({ index: 1000, term: 6, auth: { ...auth, tokenKey: '' } })
     expect(bytesOf(mvcc.versions())).toBe(bytesOf(createStores().mvcc.versions()))
     expect([...mvcc.leases.values()]).toMatchObject([
       { id: 7n, ttlSeconds: 300, keys: new Set(['a']) },
@@ -158,12 +158,6 @@ describe('an import', () => {
     'gives no password to a user without one (%#)',
     (user) => expect(read({ authUsers: [entry('u', user)] }).auth.users.get('u')).toEqual({ roles: [] }),
   )
-
-  it('derives the token key from the password hashes, which are secret', () => {
-    const keyWith = (hash: string) =>
-      read({ ...buckets, authUsers: [entry('root', proto({ 1: 'root', 2: hash }))] }).auth.tokenKey
-    expect(new Set(['one', 'other', 'one'].map(keyWith)).size).toBe(2)
-  })
 
   it('keeps the alarm NOSPACE for the replay of the log, and drops it at the end', () => {
     const alarm = [entry(proto({ 1: 0x1f, 2: 1 }))]

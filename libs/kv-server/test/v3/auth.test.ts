@@ -1,5 +1,7 @@
 /** What the recorded scripts cannot show: several members, the two APIs together, and the log's content. */
 import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { createEtcdApi, type EtcdApi } from '@cluster/etcd-api'
 import { createLocalChannel } from '@cluster/grpc'
 import type { HttpPeer } from '@cluster/http'
@@ -10,11 +12,16 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { createAuthorizer } from '../../src/auth/authorizer.ts'
 import type { PasswordChecker } from '../../src/auth/passwords.ts'
 import { createAuthRecords } from '../../src/auth/records.ts'
-import { createV3AuthReader } from '../../src/auth/v3-state.ts'
+import { changeV3Auth, createV3AuthReader, noTokenKey } from '../../src/auth/v3-state.ts'
+import { readSnapshot } from '../../src/backups.ts'
+import { dumpStore } from '../../src/dump.ts'
 import { createJwtCodec, type JwtOptions } from '../../src/jwt.ts'
+import { snapshotParts } from '../../src/replica/store-machine.ts'
+import { writeStoreDirectory } from '../../src/restore.ts'
 import { createV3Api, type V3ApiOptions } from '../../src/v3/api.ts'
 import { defaultV3Settings } from '../../src/v3/settings.ts'
 import { createTokens } from '../../src/v3/tokens.ts'
+import { memoryFile } from '../memory-file.ts'
 import { createMemoryReplica } from '../memory-replica.ts'
 
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1')
@@ -65,6 +72,58 @@ async function open(options: Partial<V3ApiOptions> = {}) {
   const logIn = async (name: string) => clientOf(peer, (await local.authenticate({ name, password: 'secret' })).token)
   return { clock, replica, readState, local, clientOf, logIn }
 }
+
+describe('the key for tokens', () => {
+  /** The chunks are copied, because a buffer may be reused. */
+  const join = (parts: Iterable<Uint8Array>): Buffer => Buffer.concat(Array.from(parts, (part) => Buffer.from(part)))
+
+  it('is in no snapshot and no dump, also not in their history', async () => {
+    const { local, replica, readState } = await open()
+    await local.userAdd({ name: 'later', password: 'secret' })
+    const saved: Uint8Array[] = []
+    const stream = await local.snapshot()
+    stream.send({})
+    for await (const { blob } of stream) saved.push(blob)
+    const copies = [
+      join(snapshotParts({ store: replica.store, mvcc: replica.v3.store })),
+      join(saved),
+      join(dumpStore(replica).parts),
+    ]
+    expect(copies.map((copy) => copy.includes('later'))).toEqual([true, true, true])
+    expect(copies.map((copy) => copy.includes(readState().tokenKey ?? ''))).toEqual([true, false, false])
+    const restored = createV3AuthReader(readSnapshot(memoryFile(join(saved))).load().store)()
+    expect(restored).toEqual({ ...readState(), tokenKey: noTokenKey })
+  })
+
+  it('is not taken over from a snapshot that has one', async () => {
+    const { replica, readState } = await open()
+    const directory = mkdtempSync(`${tmpdir()}/restored-`)
+    onTestFinished(() => rmSync(directory, { recursive: true }))
+    await writeStoreDirectory(directory, { store: replica.store, mvcc: replica.v3.store, index: 100, term: 1 }, 0)
+    const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
+    const written = join(files.map(({ parentPath, name }) => readFileSync(`${parentPath}/${name}`)))
+    expect([written.includes('tokenKey'), written.includes(readState().tokenKey ?? '')]).toEqual([true, false])
+  })
+
+  it('is made at the first login after a restore, and until then no token is valid', async () => {
+    const { replica, readState, clientOf, logIn } = await open()
+    await changeV3Auth(replica, (draft) => {
+      draft.tokenKey = noTokenKey
+    })
+    const restored = readState()
+    const forged = clientOf(peer, createTokens(() => 0, 10).issue(restored, 'root'))
+    await expect(forged.userList({})).rejects.toMatchObject({ code: 'grpc/unauthenticated' })
+    for (const client of await Promise.all([logIn('root'), logIn('root')])) await client.userList({})
+    await expect(forged.userList({})).rejects.toMatchObject({ code: 'grpc/unauthenticated' })
+    expect(readState()).toEqual({ ...restored, tokenKey: expect.stringMatching(/^[\w-]{43}$/) })
+  })
+})
+
+it('Status and MemberList answer without a token, as docs/security.md lists', async () => {
+  const stranger = (await open()).clientOf(peer)
+  await expect(Promise.all([stranger.status({}), stranger.memberList({})])).resolves.toHaveLength(2)
+  await expect(stranger.hash({})).rejects.toMatchObject({ code: 'grpc/invalid-argument' })
+})
 
 describe('a JSON Web Token', () => {
   const pem = { format: 'pem', type: 'pkcs8' } as const

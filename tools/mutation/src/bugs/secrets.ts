@@ -246,6 +246,15 @@ export const secretBugs: readonly PlantedBug[] = [
     test: ['libs/internal/fleet/src/agent/secret-mask.test.ts'],
   },
   {
+    name: 'token-key-in-snapshot',
+    about: 'a snapshot has the key that signs tokens',
+    promise: ['docs/security.md', '[^token-key]'],
+    file: 'libs/kv-server/src/auth/v3-state.ts',
+    find: 'encode({ ...state, tokenKey: noTokenKey })',
+    replace: 'encode(state)',
+    test: ['libs/kv-server/test/v3/auth.test.ts', 'is in no snapshot'],
+  },
+  {
     name: 'mask-for-whole-machine',
     about: "a log is masked with another application's values",
     promise: ['docs/security.md', '[^mask-scope]'],

@@ -1,5 +1,5 @@
 /** Serializes a point-in-time copy of the store into snapshot chunks; see docs/formats/keyspace.md. */
-import { portableLatin1Codec } from '@cluster/prelude'
+import { type ByteString, portableLatin1Codec } from '@cluster/prelude'
 import { varintBytesMax, writeVarint } from '../varint.ts'
 import type { StoreEvent, StoreNode } from './event.ts'
 import { type NodeSlot, nameLengthMask, slotFieldOffset } from './slot-table.ts'
@@ -12,6 +12,7 @@ import {
   writtenFormatVersion,
 } from './snapshot-format.ts'
 import { counterNames } from './stats.ts'
+import type { Redaction } from './store-port.ts'
 import type { StoreState } from './store-state.ts'
 import { rootNodeSlot, type Tree } from './tree.ts'
 
@@ -61,10 +62,29 @@ class PartWriter {
 type Payload = (from: number, to: number, target: Uint8Array, at: number) => void
 
 /** Encodes a snapshot: the tree at MVCC version `epoch`, and the index, counters and history as of this call. */
-export function encodeSnapshot(state: StoreState, epoch: number): Generator<Uint8Array, void, void> {
+export function encodeSnapshot(
+  state: StoreState,
+  epoch: number,
+  redaction?: Redaction,
+): Generator<Uint8Array, void, void> {
   // Capture these now, because the generator does not run until its first part is requested.
-  const header = [state.index, state.tree.nodeCount, ...counterNames.map((name) => state.counters[name])]
-  return encodeParts(state.tree, epoch, header, state.history.toArray(), new PartWriter(state.partBytesMax))
+  const { tree } = state
+  const header = [state.index, tree.nodeCount, ...counterNames.map((name) => state.counters[name])]
+  const events = state.history
+    .toArray()
+    .map((event) => (event.path === redaction?.path ? redactEvent(event, redaction) : event))
+  const slot = redaction === undefined ? 0 : tree.walk(redaction.path)
+  const replaced =
+    redaction && slot !== 0 && !tree.isDirectory(slot)
+      ? { slot, value: redaction.redact(tree.valueOf(slot)) }
+      : undefined
+  return encodeParts(tree, epoch, header, events, new PartWriter(state.partBytesMax), replaced)
+}
+
+function redactEvent(event: StoreEvent, { redact }: Redaction): StoreEvent {
+  const redactNode = <Node extends StoreNode | undefined>(node: Node): Node =>
+    node?.value === undefined ? node : { ...node, value: redact(node.value) }
+  return { ...event, node: redactNode(event.node), previous: redactNode(event.previous) }
 }
 
 /** Encodes the tree and index without counters and history, which differ between members. */
@@ -80,6 +100,7 @@ function* encodeParts(
   header: readonly number[],
   events: readonly StoreEvent[],
   writer: PartWriter,
+  replaced?: { readonly slot: NodeSlot; readonly value: ByteString },
 ): Generator<Uint8Array, void, void> {
   writer.byte(recordTag.header)
   for (const value of header) writer.varint(value)
@@ -88,7 +109,14 @@ function* encodeParts(
   let slot = tree.firstChild(rootNodeSlot, epoch)
   while (slot !== 0) {
     if (writer.room < recordHeadBytesMax) yield writer.take()
-    yield* writeNode(writer, tree, slot, tree.versionAt(slot, epoch), depth)
+    yield* writeNode(
+      writer,
+      tree,
+      slot,
+      tree.versionAt(slot, epoch),
+      depth,
+      slot === replaced?.slot ? replaced.value : undefined,
+    )
     const child = tree.isDirectory(slot) ? tree.firstChild(slot, epoch) : 0
     if (child !== 0) {
       depth++
@@ -148,6 +176,7 @@ function* writeNode(
   slot: NodeSlot,
   version: NodeSlot,
   depth: number,
+  replacement: ByteString | undefined,
 ): Generator<Uint8Array, void, void> {
   const { slots, slabs } = tree
   const isDirectory = tree.isDirectory(slot)
@@ -155,7 +184,7 @@ function* writeNode(
   const nameRef = slots.get(slot, slotFieldOffset.nameRef)
   const nameLength = slots.get(slot, slotFieldOffset.nameLengthAndFlags) & nameLengthMask
   const valueRef = isDirectory ? 0 : slots.get(version, slotFieldOffset.valueRef)
-  const valueLength = isDirectory ? 0 : slots.get(version, slotFieldOffset.valueLength)
+  const valueLength = isDirectory ? 0 : (replacement?.length ?? slots.get(version, slotFieldOffset.valueLength))
   writer.byte(recordTag.node)
   writer.byte((isDirectory ? nodeFlag.isDirectory : 0) | (deadlineMs === undefined ? 0 : nodeFlag.hasDeadline))
   if (deadlineMs !== undefined) writer.float(deadlineMs)
@@ -165,7 +194,7 @@ function* writeNode(
   writer.varint(nameLength)
   writer.varint(valueLength)
   const length = nameLength + valueLength
-  if (length + varintBytesMax <= writer.room) {
+  if (replacement === undefined && length + varintBytesMax <= writer.room) {
     writer.varint(length)
     slabs.copy(nameRef, nameLength, 0, nameLength, writer.bytes, writer.at)
     slabs.copy(valueRef, valueLength, 0, valueLength, writer.bytes, writer.at + nameLength)
@@ -176,7 +205,14 @@ function* writeNode(
     if (from < nameLength) slabs.copy(nameRef, nameLength, from, Math.min(to, nameLength), target, at)
     if (to > nameLength) {
       const start = Math.max(from, nameLength)
-      slabs.copy(valueRef, valueLength, start - nameLength, to - nameLength, target, at + start - from)
+      if (replacement === undefined)
+        slabs.copy(valueRef, valueLength, start - nameLength, to - nameLength, target, at + start - from)
+      else
+        portableLatin1Codec.latin1Write(
+          target,
+          replacement.slice(start - nameLength, to - nameLength),
+          at + start - from,
+        )
     }
   })
 }

@@ -124,7 +124,7 @@ export interface Store {
    * Starts a point-in-time snapshot. Commands may be applied while its parts are produced, each in a few milliseconds.
    * Format: docs/formats/keyspace.md.
    */
-  snapshot(): SnapshotChunkIterator
+  snapshot(redaction?: Redaction): SnapshotChunkIterator
   /**
    * Like `snapshot`, but without counters and history, for comparing the state of members by hash. Stores with the same
    * `snapshotVersion` that applied the same commands produce the same bytes.
@@ -136,6 +136,9 @@ export interface Store {
    */
   skipTo(later: Store): void
 }
+
+/** Replaces the value of one key in a snapshot, and its earlier values in the history. */
+export type Redaction = { readonly path: StorePath; readonly redact: (value: ByteString) => ByteString }
 
 /** The parts of a snapshot in progress. `createSnapshotRestorer` rebuilds a store from them. */
 export interface SnapshotChunkIterator extends SyncHandle {

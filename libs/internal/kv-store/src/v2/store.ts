@@ -24,6 +24,7 @@ import type {
   CommandIndexAndTime,
   ReadOptions,
   ReadResult,
+  Redaction,
   SnapshotChunkIterator,
   Store,
   StoreCommandResult,
@@ -262,8 +263,8 @@ export class TreeStore implements Store {
     return { kind: 'watching', watcher }
   }
 
-  snapshot(): SnapshotChunkIterator {
-    return this.#openParts(encodeSnapshot)
+  snapshot(redaction?: Redaction): SnapshotChunkIterator {
+    return this.#openParts((state, epoch) => encodeSnapshot(state, epoch, redaction))
   }
 
   content(): SnapshotChunkIterator {
