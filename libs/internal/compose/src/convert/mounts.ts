@@ -154,6 +154,7 @@ function writeProjectBind(context: Context, target: Target, mount: Mount, path: 
       .slice(-59)
       .replace(/^[_.-]+/, '')}.file`
     if (!isReadOnly) problems.warn(at, `./${path} holds variables or secrets, so it is mounted read-only`, 'add :ro')
+    for (const value of project.variables.values()) if (value.at.path === path) target.unit.mask(value)
     writeSecretFile(context, target, { name, path, at, destination: mount.target })
     return false
   }
@@ -285,6 +286,7 @@ function writeFileReference(
       source: '',
     })
   else {
+    if (value !== undefined) target.unit.mask(value)
     if (value?.text) addSecret(context, name, new TextEncoder().encode(value.text), at)
     else warnOfClusterSecret(context, secret, `.env gives ${environment?.text ?? name} no value`)
     writeSecret(target, secret)

@@ -34,6 +34,19 @@ export const isPassword = (name: string, value: Value): boolean =>
   hasPasswordVariable(value) ||
   hasPasswordForm(value.text)
 
+/** The values of `.env` and of env files that a value is made of, also by way of other variables. */
+export function findFileValues(value: Value, variables: ReadonlyMap<string, Value>): readonly string[] {
+  const values = new Set([value])
+  const texts: string[] = []
+  for (const { text, substitutions } of values) {
+    for (const { name, start, end } of substitutions.filter(({ source }) => source === 'file')) {
+      texts.push(text.slice(start, end))
+      values.add(variables.get(name) ?? value)
+    }
+  }
+  return texts
+}
+
 /** A piece of a word. One that must be hidden has the name of the variable that it came from, which is empty for a literal. */
 export type Part = { readonly text: string; readonly variable?: string | undefined }
 

@@ -14,11 +14,14 @@ import {
 import type { Place } from '../problem.ts'
 import type { Value } from '../value.ts'
 import { addSecret, type Context } from './context.ts'
-import { hasPasswordVariable, isPassword, type Part, splitCommand, splitSetting } from './passwords.ts'
+import { findFileValues, hasPasswordVariable, isPassword, type Part, splitCommand, splitSetting } from './passwords.ts'
 
 export type QuadletWriter = ReturnType<typeof createQuadletWriter>
 
 type Line = { readonly key: string; readonly value: string; readonly at: Place }
+
+/** The agent masks no shorter value of an environment file (docs/secrets.md, "Logs"). */
+const maskedLengthMin = 6
 
 /** `apply` would take this text for one of its own placeholders or paths. */
 const isReserved = (text: string): boolean => text.includes('{FLEET_') || text.includes(fileSetsDirectory)
@@ -37,6 +40,24 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
   const sections = new Map<string, Line[]>(['Unit', main, 'Service', 'X-Fleet', 'Install'].map((name) => [name, []]))
   /** The variables of the secret that systemd reads, and the lines of the one that podman reads. */
   const [forSystemd, forPodman] = [new Map<string, string>(), [] as string[]]
+  /** The values that a program may print by themselves, although the secrets have them only in another form. */
+  const masked = new Set<string>()
+
+  /** Lets the agent mask the values of files that a hidden value is made of. */
+  function mask(value: Value): void {
+    for (const text of findFileValues(value, context.project.variables)) masked.add(text)
+  }
+
+  function renderSetting(name: string, value: Value): string {
+    const parts = splitSetting(name, value)
+    if (parts.some(({ variable }) => variable !== undefined)) mask(value)
+    return render(parts, value.at)
+  }
+
+  function splitWords(words: readonly Value[]): ReturnType<typeof splitCommand> {
+    for (const word of words) mask(word)
+    return splitCommand(words)
+  }
 
   /** Adds a line as it is, unless the section has it already. */
   function add(section: string, key: string, value: string, at = origin): void {
@@ -64,6 +85,7 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
       let name = stem
       for (let count = 2; (forSystemd.get(name) ?? value) !== value; count++) name = `${stem}_${count}`
       forSystemd.set(name, value)
+      masked.add(text)
       return `\${${name}}`
     })
     if (parts.some(({ variable }) => variable !== undefined)) {
@@ -86,6 +108,7 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
   return {
     add,
     checkPublic,
+    mask,
     /** Sets a key whose value Quadlet takes as it is. An empty value sets nothing. */
     set(key: string, value: Pick<Value, 'text' | 'at'> & Partial<Value>): void {
       checkPublic(value)
@@ -93,20 +116,19 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
     },
     /** Passes a flag to podman. */
     flag(name: string, value: Value): void {
-      if (value.text !== '')
-        add(main, 'PodmanArgs', `--${name} ${quoteWord(render(splitSetting('', value), value.at))}`, value.at)
+      if (value.text !== '') add(main, 'PodmanArgs', `--${name} ${quoteWord(renderSetting('', value))}`, value.at)
     },
     /** Sets a key that takes `NAME=VALUE`, once for each name. */
     pairs(key: string, pairs: ReadonlyMap<string, Value> | undefined): void {
       for (const [name, value] of pairs ?? [])
-        add(main, key, quoteWord(`${escapeExpansions(name)}=${render(splitSetting(name, value), value.at)}`), value.at)
+        add(main, key, quoteWord(`${escapeExpansions(name)}=${renderSetting(name, value)}`), value.at)
     },
     /** Sets a key that takes the words of a command. */
     words(key: string, words: readonly Value[], at: Place): void {
       add(
         main,
         key,
-        splitCommand(words)
+        splitWords(words)
           .map((parts) => quoteWord(render(parts, at)))
           .join(' '),
         at,
@@ -121,7 +143,7 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
       add(
         main,
         key,
-        `[${splitCommand(words)
+        `[${splitWords(words)
           .map((parts) => `"${render(parts, at, encode)}"`)
           .join()}]`,
         at,
@@ -131,6 +153,7 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
     variables(key: 'Environment' | 'BuildArg', values: ReadonlyMap<string, Value>): void {
       for (const [name, value] of [...values].sort(([one], [other]) => (one < other ? -1 : 1))) {
         const { text, at, substitutions } = value
+        mask(value)
         if (!/^[^\s=#\0][^\s=\0]*$/.test(name))
           problems.error(at, 'this cannot be the name of a variable', 'write NAME=value, without spaces in the name')
         else if (
@@ -140,7 +163,7 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
           !(key === 'Environment' && isAlteredByEnvFlag(text))
         )
           add(main, key, quoteWord(`${escapeExpansions(name)}=${render([{ text }], at)}`), at)
-        else if (/^[A-Za-z_]\w*$/.test(name) && !isHostVariable(name) && !name.startsWith('COMPOSE_WORD_')) {
+        else if (/^[A-Za-z_]\w*$/.test(name) && !isHostVariable(name) && !/^COMPOSE_(?:WORD|MASKED)_/.test(name)) {
           forSystemd.set(name, checkText(text, at))
           add(main, key, name, at)
         } else if (key === 'BuildArg')
@@ -151,13 +174,23 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
             `podman reads ${name} from a file that cannot hold a line end`,
             'write the value on one line',
           )
-        else forPodman.push(`${name}=${text}\n`)
+        else {
+          forPodman.push(`${name}=${text}\n`)
+          masked.add(text)
+        }
       }
     },
     /** Adds the file and its secrets to the conversion. */
     finish(): void {
+      // No container gets these variables. They are in the secret, because the agent masks each of its values.
+      const known = new Set(forSystemd.values())
+      const forMask = [...masked]
+        .filter((text) => text.length >= maskedLengthMin && !known.has(text))
+        .map((text, index) => [`COMPOSE_MASKED_${index + 1}`, text] as const)
       // systemd.exec(5), `EnvironmentFile=`: in double quotes, only these four characters are special.
-      const assignments = Array.from(forSystemd, ([name, text]) => `${name}="${text.replace(/["\\`$]/g, '\\$&')}"\n`)
+      const assignments = [...forSystemd, ...forMask].map(
+        ([name, text]) => `${name}="${text.replace(/["\\`$]/g, '\\$&')}"\n`,
+      )
       // A rollback keeps today's secret, which may lack a variable of this text. It must not start without a password.
       const required = Array.from(forSystemd.keys(), (name) => `$$${name}`)
       if (required.length > 0) add('Service', 'ExecStartPre', `/bin/sh -fuc ': ${required.join(' ')}'`)

@@ -3,7 +3,7 @@
  * no comment, `\"` is a quote, and `NAME: value` is an assignment.
  */
 import type { Place, Problems } from '../problem.ts'
-import type { Value } from '../value.ts'
+import { literal, type Value } from '../value.ts'
 import { interpolate, type Lookup } from './interpolate.ts'
 import type { SizeLimit } from './size-limit.ts'
 
@@ -36,14 +36,14 @@ export function parseDotenv(
     position += found[0]?.length ?? 0
     return found
   }
-  const expand = (template: string, at: Place): string => {
+  const expand = (template: string, at: Place): Value => {
     const value = interpolate(template, at, (name) => lookup(name) ?? values.get(name)?.text, problems)
     // The name is not quoted: it may be the rest of a password that has a `$`.
     if (value.substitutions.some(({ source }) => source === 'unset'))
       problems.warn(at, 'the value names a variable that is not set', "set it, or put the value in 'single quotes'")
-    return value.text
+    return value
   }
-  const readValue = (at: Place): string | undefined => {
+  const readValue = (at: Place): Value | undefined => {
     const quote = text[position]
     if (quote !== '"' && quote !== "'") return expand((take(/[^\n]*/y)[0] ?? '').split(' #', 1).join().trimEnd(), at)
     const [, inner] = take(quotedValues[quote])
@@ -53,7 +53,10 @@ export function parseDotenv(
     }
     return quote === '"'
       ? expand(undoEscapes(inner), at)
-      : inner.replace(/\\./gs, (pair) => (pair === "\\'" ? "'" : pair))
+      : literal(
+          inner.replace(/\\./gs, (pair) => (pair === "\\'" ? "'" : pair)),
+          at,
+        )
   }
   while (position < text.length) {
     const start = position
@@ -66,9 +69,11 @@ export function parseDotenv(
       problems.error(at, 'the line is no assignment', 'write NAME=value, or # before a comment')
       break
     }
-    const value = /[=:]/.test(separator) ? readValue(at) : lookup(name)
+    const isAssignment = /[=:]/.test(separator)
+    const { text: value, substitutions: inner = [] } =
+      (isAssignment ? readValue(at) : { text: lookup(name), substitutions: [] }) ?? {}
     if (!fits(value?.length ?? 0, at)) break
-    if (value !== undefined && name !== '') values.set(name, fromFile(name, value, at))
+    if (value !== undefined && name !== '') values.set(name, fromFile(name, value, at, inner))
   }
   return values
 }
@@ -83,11 +88,11 @@ export function parseRawEnv(path: string, text: string, lookup: Lookup): Readonl
   )
 }
 
-/** The value of a variable that a file sets. */
-export const fromFile = (name: string, text: string, at: Place): Value => ({
+/** The value of a variable that a file sets. `inner` are the variables that it is made of. */
+export const fromFile = (name: string, text: string, at: Place, inner: Value['substitutions'] = []): Value => ({
   text,
   at,
-  substitutions: [{ name, start: 0, end: text.length, source: 'file' }],
+  substitutions: [{ name, start: 0, end: text.length, source: 'file' }, ...inner],
 })
 
 const undoEscapes = (text: string): string =>

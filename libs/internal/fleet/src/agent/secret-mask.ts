@@ -5,6 +5,7 @@
  * a value would let the attacker extend that piece, character by character.
  */
 import { getOrCreate } from '@cluster/prelude'
+import { parseEnvironmentFile } from '@cluster/unit-file/internal'
 
 /** What stands in the place of a value. */
 const maskText = '[secret]'
@@ -17,7 +18,10 @@ const partLengthMin = 6
 const binaryLineLengthMin = 32
 
 /** A value with several lines or words, JSON, or an assignment. In any other, `=` and quotes are part of a password. */
-const structuredValue = /\s|^[{[]+".*[}\]]$|^(?:[A-Z][A-Z\d_]+|[a-z][a-z_.-]+|[a-z]*(?:[A-Z][a-z]{2,})+)=/
+const structuredValue = /\s|^\w+=".*"$|^[{[]+".*[}\]]$|^(?:[A-Z][A-Z\d_]+|[a-z][a-z_.-]+|[a-z]*(?:[A-Z][a-z]{2,})+)=/
+
+/** Settings that environment files have beside their passwords. They are the first guesses, and are in many lines. */
+const commonSetting = /^(?:production|development|staging|testing|localhost|enabled|disabled|default|warning)$/i
 
 /** What follows `KEY=` or `KEY: ` in a line, and each quoted string. */
 const fieldsOf = (line: string): readonly string[] => [
@@ -36,6 +40,10 @@ function partsOf(whole: string): readonly string[] {
   ]
 }
 
+/** The values that a program gets if systemd reads the secret as an `EnvironmentFile=`: without quotes and escapes. */
+const variablesOf = (whole: string): readonly string[] =>
+  structuredValue.test(whole) ? [...parseEnvironmentFile(whole).environment.values()] : []
+
 /** The texts by which a value shows in a log: the value, also in the usual encodings, and the values in a file. */
 export function findSecretTexts(value: Uint8Array): readonly string[] {
   const whole = new TextDecoder().decode(value).trim()
@@ -46,9 +54,9 @@ export function findSecretTexts(value: Uint8Array): readonly string[] {
   })
   const plain = [
     ...(whole.length < valueLengthMin ? [] : [whole]),
-    ...partsOf(whole)
+    ...[...partsOf(whole), ...variablesOf(whole).flatMap((text) => [text, ...text.split('\n'), ...partsOf(text)])]
       .map((part) => part.trim())
-      .filter(({ length }) => length >= partLengthMin),
+      .filter((part) => part.length >= partLengthMin && !commonSetting.test(part)),
   ]
   const escaped = plain.flatMap((text) => [text, JSON.stringify(text).slice(1, -1), encodeURIComponent(text)])
   return [...new Set([...escaped, ...(whole.length < valueLengthMin ? [] : encodings)])]
