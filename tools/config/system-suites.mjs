@@ -72,6 +72,8 @@ const byEngine = '^(?!.*after the loss)'
 
 const compose = { ...installed('compose'), needs: ['package', 'rootfs-containers', 'postgresql17', 'docker-compose'] }
 
+const composeOverTime = { ...installed('compose-over-time'), needs: ['package', 'rootfs-containers', 'docker-compose'] }
+
 const postgres = { ...installed('postgres'), needs: ['package', 'rootfs-containers', 'postgresql17', 'seaweedfs'] }
 
 /** Read by vitest.config.ts. */
@@ -173,6 +175,7 @@ export const systemSuites = [
   installed('verification', 'containers'),
   postgres,
   compose,
+  composeOverTime,
   cloudConfig('cloud-config', 'cloud-config', 'containers'),
   cloudConfig('cloud-config-docker', 'docker-subnet', 'containers'),
   containers('docker', 'classic examples failure-scenarios overlay'),
@@ -180,6 +183,7 @@ export const systemSuites = [
 
   onDebian13(containers('podman', 'failure-scenarios quadlet')),
   onDebian13(compose),
+  onDebian13(composeOverTime),
   onDebian13(postgres, 'the example'),
   onDebian13(installed('podman', 'containers')),
   onDebian13(installed('name-podman', 'containers')),

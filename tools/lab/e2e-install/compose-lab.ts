@@ -10,21 +10,39 @@ import type { GuideLab } from './guide.ts'
 /** Three machines with podman and restic. `m1` also has `docker compose`, and is not cordoned. */
 export async function openComposeCluster(): Promise<GuideLab> {
   const cluster = await openDataCluster([], 'both')
-  const { downloads, lab, sh } = cluster
+  const { lab, sh } = cluster
   try {
-    cpSync(await findProgram('docker-compose'), `${downloads}/docker-compose`)
+    await installCompose(cluster)
     await storeImages(cluster)
     // The lab masks podman's socket, and Debian does not.
     for (const { name } of lab.machines) await sh(name, 'systemctl unmask podman.socket podman.service')
-    await sh(
-      'm1',
-      'install -D download/docker-compose /usr/libexec/docker/cli-plugins/docker-compose; fleetctl uncordon node1',
-    )
     return cluster
   } catch (error) {
     await cluster[Symbol.asyncDispose]()
     throw error
   }
+}
+
+/** Gives `m1` the command `docker compose`, and lets it run units. */
+export async function installCompose({ downloads, sh }: GuideLab): Promise<void> {
+  cpSync(await findProgram('docker-compose'), `${downloads}/docker-compose`)
+  await sh(
+    'm1',
+    'install -D download/docker-compose /usr/libexec/docker/cli-plugins/docker-compose; fleetctl uncordon node1',
+  )
+}
+
+/** Adds the image `servers` to the lab's registry: busybox, and the nginx, HAProxy and PHP-FPM that `m1` has installed. */
+export async function storeServerImage({ lab, sh }: GuideLab): Promise<void> {
+  await sh(
+    'm1',
+    `mkdir /home/image; cd /home/image; mkdir -p bin etc tmp run var/lib/nginx
+    cp /usr/bin/busybox /usr/sbin/nginx /usr/sbin/haproxy bin; cp /usr/sbin/php-fpm* bin/php-fpm
+    cp --dereference --parents $(ldd bin/nginx bin/haproxy bin/php-fpm | grep -o '/[^ ]* (' | tr -d '(' | sort -u) /usr/share/zoneinfo/Etc/UTC .
+    chroot . /bin/busybox --install -s /bin; echo root:x:0:0::/:/bin/sh > etc/passwd; echo root:x:0: > etc/group`,
+  )
+  const store = `${lab.names.runtimeFolder}/images`
+  storeImage(store, 'library/servers', [storeLayer(store, lab.pathInto('m1', '/home/image'))], { Env: ['PATH=/bin'] })
 }
 
 const findProgram = async (name: string): Promise<string> =>

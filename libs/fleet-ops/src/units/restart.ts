@@ -5,6 +5,7 @@
 import type { FleetUnit } from '@cluster/fleet-api'
 import { groupBy } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
+import { listedUnits } from '@cluster/unit-file/internal'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { jobQueriesOf } from '../cluster/running-jobs.ts'
 import { conflictReason, type OpsContext } from '../context.ts'
@@ -34,7 +35,8 @@ const isRunning = ({ name, options, targetState, currentState }: FleetUnit): boo
 export const isRestartable = (unit: FleetUnit): boolean => isRunning(unit) || unit.currentState === 'loaded'
 
 /**
- * Restarts the groups of these units in the order given, and waits until each is up before it touches the next.
+ * Restarts the groups of these units in the order given, and waits until each is up before it touches the next. A unit of
+ * `onlyIfRunning` comes after the units that it starts after.
  * @returns whether every restart has succeeded; the events tell why one has not
  * @throws FleetApiError if the signal fires, or if fleetd refuses the polling or stays unreachable
  */
@@ -45,7 +47,10 @@ export async function* restartUnits(
 ): OperationEvents<RestartEvent> {
   const isSkipped = (unit: FleetUnit): boolean =>
     (!isRunning(unit) || unit.targetState === 'loaded') && onlyIfRunning?.has(unit.name) === true
-  const due = given.filter((unit) => !isSkipped(unit))
+  const due = inStartOrder(
+    given.filter((unit) => !isSkipped(unit)),
+    onlyIfRunning,
+  )
   const batches = [...groupBy(due, (unit) => (isRunning(unit) ? groupOf(unit.name) : unit)).values()]
   let hasFailed = false
   for (const [index, batch] of batches.entries()) {
@@ -77,6 +82,24 @@ export async function* restartUnits(
     }
   }
   return !hasFailed
+}
+
+/** Moves the units that an implied one starts after to before it. The others keep the order in which they were named. */
+function inStartOrder(units: readonly FleetUnit[], implied: ReadonlySet<string> = new Set()): readonly FleetUnit[] {
+  const entered = new Set<FleetUnit>()
+  const visit = (unit: FleetUnit): readonly FleetUnit[] => {
+    if (entered.has(unit)) return []
+    entered.add(unit)
+    const { name, options } = unit
+    const earlier = implied.has(name)
+      ? [...listedUnits(name, options, 'Unit', ['After']), ...listedUnits(name, options, 'X-Fleet', ['StartAfter'])]
+      : []
+    const before = earlier.flatMap((each) =>
+      units.filter((other) => other.name === each || groupOf(other.name) === each),
+    )
+    return [...before.flatMap(visit), unit]
+  }
+  return units.flatMap(visit)
 }
 
 type RestartingUnit = StartingUnit & { readonly stored: FleetUnit }

@@ -76,10 +76,10 @@ describe('exec in a container', () => {
   })
 })
 
-it('a task gets a second container without the name and the ports of the first', () => {
-  const options = `--label=fleet.unit=db $FLEET_DNS --name db -d --rm -p 1:1 -p2:2 --publish=3:3 -v a:/b -e A=\${A} --pid host`
+it('a task gets a second container without the name, the ports and the addresses of the first', () => {
+  const options = `--label=fleet.unit=db $FLEET_DNS --name db -d --rm -p 1:1 -p2:2 --publish=3:3 -v a:/b -e A=\${A} --pid host --network n\${FLEET_ADDRESS_1}`
   expect(wordsOf({ mode: 'task', start: `docker run ${options} pg serve`.split(' ') }).join(' ')).toBe(
-    `docker run --rm --name fleet-task-1d ${mark} $FLEET_DNS -v a:/b -e A=\${A} --pid host pg psql`,
+    `docker run --rm --name fleet-task-1d ${mark} $FLEET_DNS -v a:/b -e A=\${A} --pid host --network n pg psql`,
   )
 })
 

@@ -10,8 +10,12 @@ import {
   isContainerClient,
   quoteWord,
 } from '@cluster/unit-file/internal'
-import type { UnitSessionRequest } from '@cluster/unit-manager'
-import { type SessionMarks, sessionMarks } from '@cluster/unit-manager'
+import {
+  type SessionMarks,
+  sessionMarks,
+  type UnitSessionRequest,
+  withoutAddressVariables,
+} from '@cluster/unit-manager'
 import { companionRefusal, inheritedSettings, type LoadedService } from './companion-unit.ts'
 import { dbusArrayItems } from './systemd-bus.ts'
 
@@ -46,8 +50,9 @@ function findContainerStart({ properties }: LoadedService): ContainerStart | und
   for (const command of dbusArrayItems(properties['ExecStartEx']).toReversed()) {
     const [, given, flags] = dbusArrayItems(command)
     const has = (flag: string): boolean => dbusArrayItems(flags).includes(flag)
+    // A second container must not ask for the addresses of the first.
     const words = dbusArrayItems(given).map((word) =>
-      has('no-env-expand') ? escapeVariables(String(word)) : String(word),
+      has('no-env-expand') ? escapeVariables(String(word)) : withoutAddressVariables(String(word)),
     )
     const launcher = words.slice(0, countSecretLauncherWords(words))
     const argv = words.slice(launcher.length)

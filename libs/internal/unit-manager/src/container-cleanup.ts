@@ -24,6 +24,13 @@ const heading = `${appendedBlockMarker}containers end with their unit.\n`
 /** The block and the variable that `withContainerDns` adds. */
 export const dnsHeading = `${appendedBlockMarker}containers ask its name server.\n`
 export const dnsVariable = 'FLEET_DNS'
+/** The block that `withStableAddresses` adds, and how the names of its variables begin. */
+export const addressHeading = `${appendedBlockMarker}containers keep their addresses.\n`
+export const addressVariable = 'FLEET_ADDRESS_'
+
+/** Removes the variables of `withStableAddresses` from a command. */
+export const withoutAddressVariables = (text: string): string =>
+  text.replace(new RegExp(String.raw`\$\{${addressVariable}\d+\}`, 'g'), '')
 
 /**
  * Records the units whose containers have a `--restart` policy. docker restarts those after a reboot, possibly long
@@ -75,6 +82,7 @@ export function stripLocalUnitEdits(file: Uint8Array): Uint8Array {
   if (at === -1) return file
   let text = bytes.toString('latin1', 0, at)
   if (bytes.includes(dnsHeading)) text = text.replaceAll(` $${dnsVariable}`, '')
+  if (bytes.includes(addressHeading)) text = withoutAddressVariables(text)
   if (bytes.includes(heading)) text = text.replace(addedLabel, '')
   return Buffer.from(text, 'latin1')
 }
@@ -90,7 +98,7 @@ export const containerStopScript = (client: string, label: string): string =>
 const stopScript = (client: string): string =>
   `hurry() { for try in 1 2 3 4 5; do ${client} kill $ids && break; sleep 0.2; done; }; trap hurry TERM; [ -z "$ids" ] || { ${client} stop $ids & wait $!; }`
 
-const labelOf = (unit: string): string => unit.replaceAll('\\', '_')
+export const labelOf = (unit: string): string => unit.replaceAll('\\', '_')
 
 const hasRestartPolicy = (run: ContainerRunCommand): boolean =>
   (containerRunOptionValue(run, 'restart') ?? 'no') !== 'no'

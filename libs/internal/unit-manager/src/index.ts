@@ -18,6 +18,7 @@ export {
   restartPolicyRecordDirectory,
   stripLocalUnitEdits,
   withContainerCleanup,
+  withoutAddressVariables,
 } from './container-cleanup.ts'
 export {
   type DataGuard,

@@ -20,6 +20,7 @@ import {
   readOptionsOrEmpty,
 } from '@cluster/unit-file/internal'
 import { isConfined } from './confinement.ts'
+import { withStableAddresses } from './container-addresses.ts'
 import { stripLocalUnitEdits, withContainerCleanup } from './container-cleanup.ts'
 import { withContainerDns } from './container-dns.ts'
 import { withDrain } from './drain.ts'
@@ -136,6 +137,7 @@ export async function openUnitDirectory(path: string, log: Logger) {
     const file = pathOf(name)
     let local = withContainerCleanup(name, text)
     if (unitTypeOf(name) === 'service') {
+      local = withStableAddresses(name, local)
       // Without systemd-resolved, containers get the name server from the machine's resolv.conf.
       if (existsSync('/run/systemd/resolve')) local = withContainerDns(local)
       const settings = readFleetSettings(name, readOptionsOrEmpty(text))
