@@ -1,4 +1,4 @@
-# Every tier of the tests, each night and before a release is published.
+# Every tier of the tests, and the check for advisories, each night and before a release is published.
 name: Nightly
 
 on:
@@ -29,6 +29,7 @@ jobs:
             echo 'npm test -- soak --minutes 60'
             echo 'npm run plant -- --check'
             echo 'npm run plant'
+            echo 'node tools/bootstrap/release.mjs advisories'
           } | jq --raw-input --null-input --raw-output '"commands=\([inputs])"' >> "$GITHUB_OUTPUT"
 
   test:

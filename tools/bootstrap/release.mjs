@@ -1,4 +1,4 @@
-/** `npm run release`, `npm run registry` and `npm run pack`. The first argument says which. */
+/** `npm run release`, `npm run registry`, `npm run pack` and the check for advisories. The first argument says which. */
 import { build, ensurePackages, handOver, runMain } from './prepare.mjs'
 
 await runMain(async () => {

@@ -21,7 +21,7 @@ Makes a Debian package, a tarball for other Linux systems and a tarball of fleet
 that the programs need, and adds the package to the signed apt repository in DIR/apt.
 
   --architecture NAME  amd64 or arm64; default: that of this machine
-  --node PATH          put this Node in; default: the newest with long-term support, from conda-forge
+  --node PATH          put this Node in; default: the version in src/node-versions.ts, from conda-forge
                        if micromamba is installed, else from npm
   --version VERSION    version of the package; default: that of the repository
   --output DIR         where to put the files; default: dist
@@ -76,6 +76,7 @@ async function main(): Promise<void> {
   const made: DebianPackage = {
     version,
     architecture,
+    nodeVersion: node.version.replace(/^v/, ''),
     depends: [
       ...node.depends.map((name) => (name === 'libc6' ? `libc6 (>= ${minimumGlibcVersion(binaries)})` : name)),
       'systemd',

@@ -23,6 +23,7 @@ export type Compression = 'small' | 'quick'
 export type DebianPackage = {
   readonly version: string
   readonly architecture: Architecture
+  readonly nodeVersion: string
   readonly depends: readonly string[]
   readonly contents: PackageContents
   /** The script that dpkg runs to install, upgrade and remove the package. */
@@ -33,7 +34,7 @@ export type DebianPackage = {
 
 /** Writes the .deb and the tarball into `folder`, and returns their paths. */
 export function writePackage(
-  { version, architecture, depends, contents, setup, time }: DebianPackage,
+  { version, architecture, nodeVersion, depends, contents, setup, time }: DebianPackage,
   folder: string,
   compression: Compression,
 ): { readonly deb: string; readonly tarball: string } {
@@ -55,6 +56,7 @@ Installed-Size: ${Math.ceil(bytes / 1024)}
 Depends: ${depends.join(', ')}
 Recommends: iproute2, nftables | iptables, restic, sudo
 Cluster-Version: ${engineVersion}
+Node-Version: ${nodeVersion}
 Section: admin
 Priority: optional
 Description: systemd for a whole cluster

@@ -44,7 +44,15 @@ const hasApt = spawnSync('apt-get', ['--version']).status === 0
 describe.skipIf(!hasApt)('the apt repository (needs apt)', () => {
   async function publish(name: string, version: string, architecture: Architecture, url?: string, content = '') {
     const contents = new Map([['usr/x', { kind: 'file', content } as const]])
-    const made = { version, architecture, depends: ['systemd'], contents, setup: '#!/bin/sh\n', time: 1e9 }
+    const made = {
+      version,
+      architecture,
+      nodeVersion: '26.1.0',
+      depends: ['systemd'],
+      contents,
+      setup: '#!/bin/sh\n',
+      time: 1e9,
+    }
     const { deb } = writePackage(made, join(folder, 'debs'), 'quick')
     return addToAptRepository(await openAptRepository(join(folder, name), await keyNamed('a'), url), deb, new Date())
   }

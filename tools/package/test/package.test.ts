@@ -97,6 +97,7 @@ describe.skipIf(!hasDpkg)('the package (needs dpkg-deb)', () => {
     const made = {
       version: '1.2.3',
       architecture: 'amd64',
+      nodeVersion: '26.1.0',
       depends: ['systemd'],
       contents,
       setup: '#!/bin/sh\n',
@@ -112,6 +113,11 @@ describe.skipIf(!hasDpkg)('the package (needs dpkg-deb)', () => {
     process.umask(before)
     expect(readFileSync(second.deb).equals(readFileSync(first.deb))).toBe(true)
   })
+
+  it('names the version of its Node', () =>
+    expect(execFileSync('dpkg-deb', ['--field', write('node').deb, 'Node-Version'], { encoding: 'utf8' })).toBe(
+      '26.1.0\n',
+    ))
 
   it('the tarball has what dpkg unpacks, owned by root', () => {
     const { deb, tarball } = write('listed')

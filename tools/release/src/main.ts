@@ -1,10 +1,11 @@
-/** `npm run release`, `npm run registry` and `npm run pack`, for the checkout in the working directory. */
+/** `npm run release`, `npm run registry`, `npm run pack` and the check for advisories, for the checkout in the working directory. */
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { describeError } from '@cluster/prelude'
+import { findAdvisories } from './advisories.ts'
 import { filesIn } from './artifacts.ts'
 import { ReleaseError } from './errors.ts'
 import { openLoopbackRegistry } from './loopback-registry.ts'
@@ -124,6 +125,14 @@ All packages are at ${registry.url} until you press Ctrl-C. In your project:
   if (!interruption.signal.aborted) await once(interruption.signal, 'abort')
 }
 
+async function runAdvisories(): Promise<void> {
+  const found = await findAdvisories(root)
+  if (found.length === 0) return print('No advisory concerns the package.')
+  throw new ReleaseError('release/not-ready', `advisories concern the package:\n${found.join('\n')}`, {
+    hint: 'update package-lock.json, or tools/package/src/node-versions.ts',
+  })
+}
+
 async function runPack(args: string[]): Promise<void> {
   const only = parseArgs({ args, allowPositionals: true }).positionals.map((name) => name.replace(/^.*\//, ''))
   const project = readProject(root)
@@ -136,6 +145,7 @@ async function runPack(args: string[]): Promise<void> {
 try {
   const [command, ...args] = process.argv.slice(2)
   if (args.includes('--help') || args.includes('-h')) process.stdout.write(usage)
+  else if (command === 'advisories') await runAdvisories()
   else await (command === 'registry' ? runRegistry : command === 'pack' ? runPack : runRelease)(args)
 } catch (error) {
   const code = error instanceof Error && 'code' in error ? String(error.code) : ''

@@ -41,17 +41,10 @@ export async function renderSbom({ root, scope }: Project, nodes: readonly Bundl
   // and without `--legacy-peer-deps` it refuses a lock file in which such a tool has an unmet peer.
   const args = ['sbom', '--sbom-format=cyclonedx', '--package-lock-only', '--legacy-peer-deps']
   const whole: Sbom = JSON.parse(await run('npm', args, { cwd: root }))
-  const locked: Locked = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages
-  const ours = Object.keys(locked).filter((path) => /^(libs|libs\/internal|apps)\/[^/]+$/.test(path))
+  const { locked, ours, needs } = readShippedPackages(root)
   const refOf = (path: string): string =>
     `${locked[path]?.name ?? path.split('node_modules/').at(-1)}@${locked[path]?.version}`
-  const [paths, edges] = [new Set(ours), new Map<string, readonly string[]>()]
-  // The loop also visits the paths that it adds.
-  for (const path of paths) {
-    const needed = runtimeDependencies(locked, path)
-    edges.set(refOf(path), [...new Set(needed.map(refOf))])
-    for (const one of needed) paths.add(one)
-  }
+  const edges = new Map(Array.from(needs, ([path, needed]) => [refOf(path), [...new Set(needed.map(refOf))]]))
 
   const runtimes = nodes.map(describeNode)
   const packages = whole.components.filter((component) => edges.has(component['bom-ref']))
@@ -66,6 +59,20 @@ export async function renderSbom({ root, scope }: Project, nodes: readonly Bundl
     ],
   }
   return renameScope(`${JSON.stringify(sbom, undefined, 2)}\n`, scope)
+}
+
+/** Our libraries and programs in the lock file. `needs` has them and all that they ship with, by path, with the paths that each needs. */
+export function readShippedPackages(root: string) {
+  const locked: Locked = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages
+  const ours = Object.keys(locked).filter((path) => /^(libs|libs\/internal|apps)\/[^/]+$/.test(path))
+  const [paths, needs] = [new Set(ours), new Map<string, readonly string[]>()]
+  // The loop also visits the paths that it adds.
+  for (const path of paths) {
+    const needed = runtimeDependencies(locked, path)
+    needs.set(path, needed)
+    for (const one of needed) paths.add(one)
+  }
+  return { locked, ours, needs }
 }
 
 /** The paths of the packages that the one at `path` needs, found as Node finds them. */
