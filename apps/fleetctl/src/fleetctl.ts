@@ -7,14 +7,14 @@ import { version } from './version.ts'
 
 /** The names that systemctl, kubectl, docker and others have for a command. The usage error suggests ours. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
-  start: ['up', 'create', 'enable', 'launch'],
-  apply: ['deploy', 'update', 'upgrade', 'rollout'],
+  start: ['create', 'enable', 'launch'],
+  apply: ['up', 'deploy', 'update', 'upgrade', 'rollout'],
   rollback: ['undo', 'revert'],
   'list-apps': ['apps', 'list-applications'],
   names: ['dns', 'endpoints', 'list-names'],
   secret: ['secrets', 'credentials', 'vault'],
   data: ['volume', 'volumes', 'snapshots', 'backups'],
-  stop: ['down', 'kill', 'disable'],
+  stop: ['kill', 'disable'],
   restart: ['try-restart', 'reload-or-restart'],
   status: ['describe', 'health', 'is-active', 'info', 'inspect'],
   journal: ['log', 'journalctl', 'tail'],
@@ -27,7 +27,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   submit: ['add', 'upload', 'push'],
   load: ['schedule'],
   unload: ['unschedule'],
-  destroy: ['delete', 'remove', 'del'],
+  destroy: ['delete', 'remove', 'del', 'down'],
   'list-machines': ['machines', 'nodes', 'hosts', 'list-nodes'],
   exec: ['shell', 'attach'],
   ssh: ['connect'],

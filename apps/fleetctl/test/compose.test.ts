@@ -184,6 +184,20 @@ describe('a Compose project', () => {
     expect(await readApplication(createFileReader(root), 'units/', { name: 'shop' })).toMatchObject({ ok: true })
   })
 
+  it('ships nothing that the repository above it ignores, also not by way of a link', async () => {
+    const root = createDirectory({
+      '.git/HEAD': '',
+      '.gitignore': '*.sql',
+      'deploy/shop/compose.yaml': 'services: {a: {image: localhost/a, volumes: [./www:/www:ro]}}',
+      ...Object.fromEntries(['.npmrc', 'www/index.html', 'www/dump.sql'].map((path) => [`deploy/shop/${path}`, ''])),
+    })
+    symlinkSync('../.npmrc', `${root}/deploy/shop/www/token`)
+    const read = await readApplication(createFileReader(root), 'deploy/shop/')
+    expect(read.ok && read.value.revision.sources.filter(({ path }) => path.startsWith('www'))).toMatchObject([
+      { path: 'www/index.html' },
+    ])
+  })
+
   it('is converted without reading a large file whole', async () => {
     const text = '0123456'.repeat(400_000)
     const root = createDirectory({ large: text })

@@ -74,6 +74,15 @@ it('warns of an anonymous volume in apply and status, which stay successful', as
   }
 })
 
+it("warns of an anonymous volume of a Compose project only in that project's status", async () => {
+  const world = await worldWithFindings(() => ({ anonymousVolumes: ['/data'] }))
+  world.files.set('shop/compose.yaml', `services: {redis: {image: localhost/redis, x-fleet: {MachineID: "${first}"}}}`)
+  const warned = []
+  for (const line of ['apply --yes shop/', 'status shop/', 'status'])
+    warned.push((await type(world, line)).stdout.includes('/data of shop-redis'))
+  expect(warned).toEqual([true, true, false])
+})
+
 it('apply and start print one warning for the keys that the machines ignore, whatever the number of instances', async () => {
   const world = await worldWithFindings(() => ({ ignoredKeys: ['ProtectSystem', 'DynamicUser'] }))
   const unit = `[Service]\nExecStart=/bin/serve\n[X-Fleet]\nMachineID=${first}\n`

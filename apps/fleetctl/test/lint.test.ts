@@ -312,3 +312,9 @@ describe('lint of a file with very many findings', () => {
     expect(stdout).toContain('x.service: not checked: it has 30003 lines, and lint checks files of at most 20000')
   })
 })
+
+it("gives the line of Docker's resolver in a file that a Quadlet file mounts", async () => {
+  put('a.container', '[Container]\nImage=a.io/a\nVolume=./site.conf:/c:ro\n')
+  put('site.conf', '\nresolver 127.0.0.11;\n')
+  expect((await lint(folder)).stdout).toMatch(/^site\.conf:2:1: warning.*Docker's resolver/m)
+})

@@ -17,7 +17,14 @@ export {
 } from './applications/outcome-text.ts'
 export { type PlanOptions, pruneRefusal } from './applications/plan-revision.ts'
 export { listPlannedUnits } from './applications/planned-units.ts'
-export { type ApplicationPreview, hasDifferences, onlyAddsUnits, previewApplication } from './applications/preview.ts'
+export {
+  type ApplicationPreview,
+  findImagesToBuild,
+  hasDifferences,
+  onlyAddsUnits,
+  type PreviewedPlan,
+  previewApplication,
+} from './applications/preview.ts'
 export {
   type DestroyRequest,
   findGoalOfSecrets,

@@ -264,6 +264,18 @@ describe.concurrent('on a cluster', () => {
     await sh('fleetctl destroy --yes built/')
   })
 
+  it('runs an image that was saved into the project, and builds one that no registry has', async () => {
+    const services = { saved: quick({ image: 'oci:./image' }), made: quick({ image: 'unpublished', build: 'app' }) }
+    await writeServices('local', services, { 'app/Dockerfile': 'FROM probe\nENV FROM_IMAGE=built\n' })
+    await sh('docker pull --quiet probe; fleetctl image save probe local/image; fleetctl apply --yes local/')
+    expect(
+      await sh(
+        'cd local; for name in saved made; do fleetctl exec $name -- sh -c "echo \\$FROM_IMAGE" < /dev/null; done',
+      ),
+    ).toBe('image\nbuilt\n')
+    await sh('fleetctl diff local/; fleetctl destroy --yes local/')
+  })
+
   it('resolves all replicas of a service from a project that joins their network', async () => {
     await writeServices('pool', { worker: quick({ deploy: { replicas: 2 }, ports: ['80'] }) })
     const networks = { default: { external: true, name: 'pool_default' } }

@@ -4,6 +4,7 @@ import { booleanFlag, renderLines, startProgress } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import {
   type ApplicationPreview,
+  findImagesToBuild,
   type LocalApplication,
   locateLine,
   type PlanOptions,
@@ -19,7 +20,7 @@ import { printSourceProblems, printStderr } from '../print/messages.ts'
 import { forTerminal } from '../print/outline.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 import { askAbout } from './application-command.ts'
-import { renderPlan } from './plan-text.ts'
+import { renderExposure, renderPlan } from './plan-text.ts'
 import { renderManualChanges, renderSourceChanges } from './source-diff.ts'
 import { defaultSourceFlags, readSource, type SourceFlags } from './source-flags.ts'
 
@@ -48,14 +49,29 @@ export async function planDirectory(
 ): Promise<Result<PlannedDirectory, readonly SourceProblem[]>> {
   const read = await readDirectory(context, path, flags, options.secrets)
   if (!read.ok) return err(read.error)
-  const { name, locate, placeOf } = read.value
+  const first = await preview(context, read.value, { ...options, isNamed: flags.name !== '' })
+  if (!first.areSecretsCompared)
+    printStderr(context, `Variables and secrets are not compared: that needs the role deployer:${read.value.name}/`)
+  const unpullable = findImagesToBuild(read.value, first.plan)
+  if (unpullable.length === 0) return ok(first)
+  printStderr(context, `Cannot be pulled, and is built instead: ${unpullable.join(', ')}`)
+  const again = await read.value.withBuilds(unpullable)
+  const printed = new Set(read.value.warnings.map((each) => JSON.stringify(each)))
+  const problems = (again.ok ? again.value.warnings : again.error).filter((each) => !printed.has(JSON.stringify(each)))
+  printSourceProblems(context, problems, path)
+  return again.ok ? ok(await preview(context, again.value, { ...options, isNamed: flags.name !== '' })) : again
+}
+
+async function preview(
+  context: FleetContext,
+  application: LocalApplication,
+  options: PlanOptions,
+): Promise<PlannedDirectory> {
+  const { name, locate, placeOf } = application
   const progress = startProgress(context.io, context.clock, { quietMs: 0 })
   const onPull = (image: string): void => progress.show(`A machine pulls ${image}`)
-  const request = previewApplication(context, read.value, { ...options, isNamed: flags.name !== '', onPull })
-  const preview = await askAbout(context, name, request.finally(progress.clear))
-  if (!preview.areSecretsCompared)
-    printStderr(context, `Variables and secrets are not compared: that needs the role deployer:${name}/`)
-  return ok({ ...preview, locate, placeOf })
+  const request = previewApplication(context, application, { ...options, onPull })
+  return { ...(await askAbout(context, name, request.finally(progress.clear))), locate, placeOf }
 }
 
 /** Renders the plan, and up to `linesMax` changed lines of each file. Of a new application's files, only images are shown. */
@@ -78,6 +94,7 @@ export async function renderDirectoryPlan(
       : []
   return (
     renderPlan(plan, style) +
+    renderExposure(plan) +
     renderLines([...empty, ...advice, plan.areImagesCurrent ? 'No image tag has moved.' : undefined]) +
     sources +
     (await renderManualChanges(context, plan, content, style))

@@ -2,7 +2,7 @@
 
 import { renderLines } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
-import { formatBytes, joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops/internal'
+import { formatBytes, joinTruncated, machineLabel, type PreviewedPlan, pluralize } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters, groupBy } from '@cluster/prelude'
 import { groupOf, imageDirectoryOf, isBackupUnit, isInstanceAffected } from '@cluster/rollout'
 import type { TextStyle } from '../print/text-style.ts'
@@ -19,6 +19,24 @@ export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
         ? 'new application'
         : `revision ${basedOn} -> ${revision}`
   return `${style.paint.bold(`${application}: ${heading}`)}\n${renderGroups(plan, style)}${renderPause(plan)}${renderUploads(plan)}${renderKeptSecrets(plan)}${renderVersionRaise(plan)}`
+}
+
+/** Above this number of new files, those of a directory are counted and not named. */
+const namedFilesMax = 20
+
+/** What the plan was made from, and what others can reach once it is applied. */
+export function renderExposure({ inputs, publishedPorts = [], newlyReadable }: PreviewedPlan): string {
+  const topOf = (path: string): string =>
+    (newlyReadable?.length ?? 0) > namedFilesMax ? path.replace(/\/.*/s, '/') : path
+  const files = Array.from(groupBy(newlyReadable ?? [], topOf), ([top, [first, ...others]]) =>
+    others.length === 0 ? first : `${top} (${others.length + 1} files)`,
+  )
+  const lines = [
+    ...(inputs === undefined ? [] : [`Read: ${inputs.join(', ')}`]),
+    ...publishedPorts.map(({ service, port, at }) => `Published: ${port} of ${service} (${at.path}:${at.line})`),
+    ...(files.length === 0 ? [] : [`Readable for every role and machine from now on: ${files.join(', ')}`]),
+  ]
+  return renderLines(lines.map(escapeControlCharacters))
 }
 
 function renderPause({ application, basedOn, revision, isPaused }: ApplicationPlan): string {

@@ -6,6 +6,11 @@ import type { CommandContext } from '../context.ts'
 
 export const sourceFlags = {
   envFile: stringFlag({ placeholder: 'FILE', help: 'For a Compose project: read this file or pipe in place of .env' }),
+  file: repeatedFlag({
+    short: 'f',
+    placeholder: 'FILE',
+    help: 'A Compose file, in place of the argument; may repeat, as in Compose',
+  }),
   name: stringFlag({ placeholder: 'NAME', help: "The application's name; default: the directory's" }),
   overlay: repeatedFlag({
     placeholder: 'DIRECTORY',
@@ -15,7 +20,13 @@ export const sourceFlags = {
 
 export type SourceFlags = FlagValues<typeof sourceFlags>
 
-export const defaultSourceFlags: SourceFlags = { envFile: '', name: '', overlay: [] }
+export const defaultSourceFlags: SourceFlags = { envFile: '', file: [], name: '', overlay: [] }
+
+/** The directory or file that a command names, by its only argument or by the first `-f`. */
+export function sourcePathOf(args: readonly string[], { file }: Pick<SourceFlags, 'file'>): string | undefined {
+  const paths = [...args, ...file.slice(0, 1)]
+  return paths.length === 1 ? paths[0] : undefined
+}
 
 const envFileBytesMax = 1024 * 1024
 
@@ -38,6 +49,7 @@ export async function readSource(
     ...options,
     name: flags.name.replace(/\/$/, '') || undefined,
     overlays: flags.overlay,
+    composeFiles: flags.file.slice(1),
     envFile: read && { path: flags.envFile, text: new TextDecoder().decode(read.value) },
   })
 }

@@ -19,7 +19,7 @@ import {
   renderDirectoryPlan,
 } from '../applications/plan-directory.ts'
 import { parseSecretFiles, readSecretFiles, secretFileFlag } from '../applications/secret-values.ts'
-import { sourceFlags } from '../applications/source-flags.ts'
+import { sourceFlags, sourcePathOf } from '../applications/source-flags.ts'
 import { startUploadProgress } from '../applications/upload-progress.ts'
 import type { FleetContext } from '../context.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
@@ -29,7 +29,6 @@ import { printErrorLines, printFailure, printStderr, printUsage, refusalsOf } fr
 const diffLinesMax = 60
 
 const applyFlags = {
-  f: booleanFlag({ help: 'Ignored; the file may follow it, as in "docker compose -f"', hidden: true }),
   force: forceFlag,
   ...sourceFlags,
   prune: booleanFlag({ help: 'With --yes: remove the units that are no longer in the directory' }),
@@ -52,7 +51,7 @@ export const command = defineFleetCommand({
     'halted. The update continues after Ctrl-C. A unit with Backup= then gets its first backup, which must succeed too.',
   examples: [
     { line: 'fleetctl apply shop/', about: 'Deploy or update the application "shop"' },
-    { line: 'fleetctl apply compose.yaml', about: 'A Compose project, with its .env' },
+    { line: 'fleetctl apply -f compose.yaml -f compose.prod.yaml', about: 'These Compose files, with .env' },
     { line: 'fleetctl apply shop/ --overlay production/', about: 'With the drop-ins and files of one environment' },
     { line: 'git pull && fleetctl apply --yes --prune shop/', about: 'From a timer, to follow a repository' },
     { line: 'fleetctl apply --pull shop/', about: 'Update the units whose image tags have moved' },
@@ -65,9 +64,10 @@ export const command = defineFleetCommand({
   ],
   flags: applyFlags,
   errorPrefix: 'Error, nothing was changed: ',
-  run: async (context, { args: [path, ...rest], flags }) => {
-    if (path === undefined || rest.length > 0)
-      return printUsage(context, 'Name one directory, or one file', 'apply shop/')
+  run: async (context, { args, flags }) => {
+    const path = sourcePathOf(args, flags)
+    if (path === undefined)
+      return printUsage(context, 'Name one directory or file, or each Compose file with -f', 'apply shop/')
     return await applyDirectory(context, path, flags)
   },
 })
@@ -105,7 +105,7 @@ export async function applyDirectory(
     return printErrorLines(context, 'Nothing done')
   }
   const { plan, content } = planned.value
-  const { application: name, newStorage, areImagesCurrent } = plan
+  const { application: name, newStorage, areImagesCurrent, inputs, publishedPorts, newlyReadable } = plan
   // The question names the units that leave, so a typed answer covers their removal.
   const mayPrune = flags.prune || !flags.yes
   const needsPrune = !mayPrune && plan.pruned.length > 0
@@ -150,7 +150,7 @@ export async function applyDirectory(
   const goal = {
     kind: 'revision',
     revision: committed.revision,
-    plan: { ...committed, newStorage, areImagesCurrent },
+    plan: { ...committed, newStorage, areImagesCurrent, inputs, publishedPorts, newlyReadable },
   } as const
   const exitCode = await followApplication(context, name, goal, { ...flags, makesFirstBackups: true })
   if (exitCode === exitCodes.failed) await printFailedLine(context, planned.value)

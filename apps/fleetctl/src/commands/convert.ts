@@ -1,12 +1,13 @@
 /** `fleetctl convert`: writes the Quadlet files of a Compose project, without contacting fleetd. Not in the original. */
 import { defineCommand, exitCodes, type Invocation, renderLines } from '@cluster/cli'
 import { writeTree } from '@cluster/fleet-ops/internal/node'
-import { readSource, sourceFlags } from '../applications/source-flags.ts'
+import { readSource, sourceFlags, sourcePathOf } from '../applications/source-flags.ts'
 import type { CommandContext } from '../context.ts'
 import { printErrorLines, printFailure, printSourceProblems, printStderr, printUsage } from '../print/messages.ts'
 
-async function run(context: CommandContext, { args: [path, target, ...rest], flags }: Invocation<typeof sourceFlags>) {
-  if (path === undefined || !target || rest.length > 0)
+async function run(context: CommandContext, { args, flags }: Invocation<typeof sourceFlags>) {
+  const [path, target] = [sourcePathOf(args.slice(0, -1), flags), args.at(-1)]
+  if (path === undefined || !target)
     return printUsage(context, 'Name a Compose file, and a new directory', 'convert compose.yaml ../shop-units/')
   const read = await readSource(context, path, flags, { isConverted: true })
   printSourceProblems(context, read.ok ? read.value.warnings : read.error, path)
@@ -24,7 +25,9 @@ async function run(context: CommandContext, { args: [path, target, ...rest], fla
   printStderr(
     context,
     names.length === 0 ? undefined : `No value of a secret was written. The units need: ${names.join(', ')}`,
-    names.length === 0 ? undefined : `  "fleetctl apply ${path}" stores them, and so does "fleetctl secret set".`,
+    names.length === 0
+      ? undefined
+      : `  "fleetctl apply ${flags.file.map((file) => `-f ${file}`).join(' ') || path}" stores them, and so does "fleetctl secret set".`,
     `To deploy the files, with the project's data: fleetctl apply --name ${name} ${target.replace(/\/*$/, '/')}`,
   )
   return exitCodes.done

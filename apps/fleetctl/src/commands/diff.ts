@@ -3,7 +3,7 @@
 import { printJson } from '@cluster/cli'
 import { hasDifferences } from '@cluster/fleet-ops/internal'
 import { planDirectory, printRefusals, pullFlag, renderDirectoryPlan } from '../applications/plan-directory.ts'
-import { sourceFlags } from '../applications/source-flags.ts'
+import { sourceFlags, sourcePathOf } from '../applications/source-flags.ts'
 import { textOrJsonFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printUsage } from '../print/messages.ts'
@@ -18,9 +18,10 @@ export const command = defineFleetCommand({
   examples: [{ line: 'fleetctl diff shop/', about: 'Does the cluster run what this directory says?' }],
   flags: { ...sourceFlags, pull: pullFlag, output: textOrJsonFlag },
   errorExitCode: diffExitCodes.error,
-  run: async (context, { args: [path, ...rest], flags }) => {
-    if (path === undefined || rest.length > 0)
-      return printUsage(context, 'Name one directory, or one file', 'diff shop/')
+  run: async (context, { args, flags }) => {
+    const path = sourcePathOf(args, flags)
+    if (path === undefined)
+      return printUsage(context, 'Name one directory or file, or each Compose file with -f', 'diff shop/')
     const planned = await planDirectory(context, path, flags, { isPull: flags.pull, isDryRun: true })
     if (!planned.ok) return diffExitCodes.error
     const { plan } = planned.value

@@ -29,6 +29,7 @@ import { version } from '../version.ts'
 
 const lintFlags = {
   envFile: sourceFlags.envFile,
+  file: sourceFlags.file,
   fix: booleanFlag({ help: 'Repair the files in place; comments and order stay' }),
   maxFindings: integerFlag({ default: 200, help: 'Show at most N findings per file, worst first (0 = all)' }),
   name: stringFlag({ placeholder: 'UNIT', default: 'stdin.service', help: 'Name of the unit on stdin' }),
@@ -51,7 +52,8 @@ const lintFlags = {
 
 const ranks: Readonly<Record<LintSeverity, number>> = { error: 0, warning: 1, info: 2 }
 
-async function run(context: CommandContext, { args, flags }: Invocation<typeof lintFlags>): Promise<number> {
+async function run(context: CommandContext, { args: given, flags }: Invocation<typeof lintFlags>): Promise<number> {
+  const args = [...flags.file.slice(0, 1), ...given]
   const { io } = context
   if (args.length === 0) return printUsage(context, 'Name files or folders of units, or - for stdin', 'lint units/')
   const rank = ranks[flags.severity]
@@ -108,8 +110,9 @@ async function lintApplications(
     const directory = await context.files.openDirectory(path)
     const isCompose =
       directory === undefined ? isComposePath(path) : findComposeFile(directory.tree, undefined) !== undefined
-    if (!isCompose && flags.overlay.length === 0 && flags.envFile === '') continue
-    const read = await readSource(context, path, { ...flags, name: '' })
+    const file = path === flags.file[0] ? flags.file : []
+    if (!isCompose && file.length <= 1 && flags.overlay.length === 0 && flags.envFile === '') continue
+    const read = await readSource(context, path, { ...flags, file, name: '' })
     findings.set(
       path,
       (read.ok ? read.value.warnings : read.error).map((problem) => toLintFinding(problem, new Map())),

@@ -13,8 +13,8 @@ import { confirmSubmission, submitAndPrint } from '../print/submit-events.ts'
 
 const applyDefaults = {
   name: '',
-  f: false,
   envFile: '',
+  file: [],
   overlay: [],
   prune: false,
   pull: false,

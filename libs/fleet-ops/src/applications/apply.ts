@@ -9,7 +9,7 @@ import { readApplication } from '../files/read-application.ts'
 import type { LocalDirectory } from '../files/read-unit-files.ts'
 import { commitRevision } from './commit-revision.ts'
 import { type PlanOptions, pruneRefusal } from './plan-revision.ts'
-import { previewApplication } from './preview.ts'
+import { findImagesToBuild, previewApplication } from './preview.ts'
 import { readRevisionFacts } from './revision-facts.ts'
 
 /**
@@ -25,7 +25,13 @@ export type FilesContext = OpsContext & {
 
 type SourceOptions = PlanOptions & { readonly overlays?: readonly string[] | undefined }
 
-async function build(context: FilesContext, name: string, files: ApplicationFiles | string, options: SourceOptions) {
+async function build(
+  context: FilesContext,
+  name: string,
+  files: ApplicationFiles | string,
+  options: SourceOptions,
+  unpullable: readonly string[],
+) {
   const { openDirectory } = context
   const { overlays = [], secrets } = options
   if (typeof files !== 'string') {
@@ -35,7 +41,7 @@ async function build(context: FilesContext, name: string, files: ApplicationFile
         'options.overlays needs files to be the path of a directory',
       )
     const facts = await readRevisionFacts(context, secrets)
-    return await buildApplication({ ...facts, name, directoryName: name, files: createSourceTree(files) })
+    return await buildApplication({ ...facts, name, unpullable, directoryName: name, files: createSourceTree(files) })
   }
   if (openDirectory === undefined)
     throw new FleetOpsError('fleet-ops/invalid-argument', 'files is a path, which a browser cannot read', {
@@ -46,6 +52,7 @@ async function build(context: FilesContext, name: string, files: ApplicationFile
     ...facts,
     name,
     overlays,
+    unpullable,
   })
 }
 
@@ -56,7 +63,21 @@ export async function previewFiles(
   files: ApplicationFiles | string,
   options: SourceOptions,
 ) {
-  const built = await build(context, name, files, options)
+  const first = await buildAndPlan(context, name, files, options, [])
+  const unpullable = findImagesToBuild(first.built, first.preview.plan)
+  const { built, preview } =
+    unpullable.length === 0 ? first : await buildAndPlan(context, name, files, options, unpullable)
+  return { ...preview, warnings: built.warnings }
+}
+
+async function buildAndPlan(
+  context: FilesContext,
+  name: string,
+  files: ApplicationFiles | string,
+  options: SourceOptions,
+  unpullable: readonly string[],
+) {
+  const built = await build(context, name, files, options, unpullable)
   if (!built.ok) {
     const problems = built.error.filter(({ severity }) => severity === 'error')
     const lines = problems.map(({ path, line, message }) => `${path === '' ? name : `${path}:${line}`}: ${message}`)
@@ -64,7 +85,7 @@ export async function previewFiles(
   }
   const { overlays: _, ...planOptions } = options
   const preview = await previewApplication(context, built.value, { ...planOptions, isNamed: true })
-  return { ...preview, warnings: built.value.warnings }
+  return { built: built.value, preview }
 }
 
 /** Builds a revision from `files` and commits it. Resolves to the committed plan. */

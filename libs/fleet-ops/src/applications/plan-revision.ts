@@ -12,6 +12,9 @@ export type PlanOptions = CommitOptions & {
   readonly onPull?: ((image: string) => void) | undefined
 }
 
+const savedImageAdvice =
+  'if only your computer has it, run "fleetctl image save IMAGE image" in the project, and write image: oci:./image'
+
 /**
  * Asks for the plan of a revision. A machine pulls each tag that is new to the application, or with `isPull` each tag,
  * and the plan has their digests, which `commitRevision` commits. A tag that cannot be pulled is a refusal, unless `isForced`.
@@ -47,7 +50,7 @@ export async function planRevision(
       detail: text,
       source,
       text: `the image ${image} cannot be pulled: ${text}`,
-      reasons: [otherwise],
+      reasons: revision.isFromCompose && before === undefined ? [savedImageAdvice, otherwise] : [otherwise],
       hint,
     })
   }

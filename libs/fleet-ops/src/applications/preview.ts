@@ -1,8 +1,8 @@
 /** What an `apply` would do. `fleetctl apply`, `diff` and `FleetOps` all get their plan here. */
-import type { NewStorage } from '@cluster/compose'
+import type { NewStorage, PublishedPort } from '@cluster/compose'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import { isInstanceAffected } from '@cluster/rollout'
-import { listedUnits, matchGlob, readOptionsOrEmpty } from '@cluster/unit-file/internal'
+import { isUnitSourcePath, listedUnits, matchGlob, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import type { OpsContext } from '../context.ts'
 import type { BuiltApplication } from '../files/application-source.ts'
 import type { RevisionContent } from './commit-revision.ts'
@@ -13,6 +13,15 @@ import { findChangedSecrets, type SecretValues } from './secret-values.ts'
 export type PreviewedPlan = ApplicationPlan & {
   /** The volumes and writable paths of a Compose project that start empty, or as a copy. Absent if there are none. */
   readonly newStorage?: readonly NewStorage[] | undefined
+  /** The Compose files and env files that were read. Absent for unit files. */
+  readonly inputs?: readonly string[] | undefined
+  /** The ports of its machine that a Compose project opens. Absent if there are none. */
+  readonly publishedPorts?: readonly PublishedPort[] | undefined
+  /**
+   * The files, other than units, that the application does not have yet, and that every role and every machine will be able
+   * to read. An image, or a directory that travels as archives, is one entry. Absent if there are none.
+   */
+  readonly newlyReadable?: readonly string[] | undefined
   /** With `isPull`: whether every image tag was pulled, and still has the digest that the application has. */
   readonly areImagesCurrent?: boolean | undefined
 }
@@ -42,10 +51,16 @@ export async function previewApplication(
   const secrets = { ...changed, ...options.secrets }
   const plan = await planRevision(context, name, revision, { ...options, secrets })
   const areImagesCurrent = plan.images?.every(({ before, digest, problem }) => before === digest && !problem) === true
+  const newlyReadable = plan.sources.flatMap(({ path, before }) =>
+    before === undefined && !isUnitSourcePath(path) ? path : [],
+  )
   return {
     plan: {
       ...plan,
       ...(built.newStorage.length > 0 && { newStorage: built.newStorage.map(withOwnPlace) }),
+      ...(built.inputs.size > 0 && { inputs: Array.from(built.inputs, (path) => built.placeOf(path, 1).path) }),
+      ...(built.publishedPorts.length > 0 && { publishedPorts: built.publishedPorts.map(withOwnPlace) }),
+      ...(newlyReadable.length > 0 && { newlyReadable }),
       ...(options.isPull && { areImagesCurrent }),
     },
     content: {
@@ -57,6 +72,18 @@ export async function previewApplication(
     areSecretsCompared: isCompared,
   }
 }
+
+/** The images that no machine could pull and that the project can build, as Compose then does. Build with them, and plan again. */
+export const findImagesToBuild = (
+  { buildable }: BuiltApplication,
+  { refusals, images = [] }: ApplicationPlan,
+): readonly string[] =>
+  buildable.filter(
+    (image) =>
+      refusals.some((refusal) => refusal.kind === 'image' && refusal.image === image) &&
+      // An image that has been pulled before is published, so the registry is only out of reach.
+      !images.some((each) => each.image === image && each.before !== undefined),
+  )
 
 /** Whether a commit would do anything. */
 export const hasDifferences = ({ basedOn, revision, groups, uploads }: ApplicationPlan): boolean =>

@@ -1,5 +1,5 @@
 /** What an application is built from, and the result. */
-import type { NewStorage, TextFile } from '@cluster/compose'
+import type { IgnoreFile, NewStorage, PublishedPort, TextFile } from '@cluster/compose'
 import type { BuiltRevision, RevisionSource, SourceTree } from '@cluster/rollout'
 
 export type ApplicationSource = Omit<RevisionSource, 'name' | 'unitFiles'> & {
@@ -8,8 +8,12 @@ export type ApplicationSource = Omit<RevisionSource, 'name' | 'unitFiles'> & {
   readonly directoryName: string
   /** Replaces the `.env` of a Compose project. */
   readonly envFile?: TextFile | undefined
-  /** The Compose files of overlays. */
+  /** The Compose files that are merged after the first: those of `-f`, then those of overlays. */
   readonly overrides?: readonly TextFile[] | undefined
+  /** The files with git's patterns above the directory. */
+  readonly outerIgnoreFiles?: readonly IgnoreFile[] | undefined
+  /** Images that cannot be pulled. A Compose service that has `build` too is then built. */
+  readonly unpullable?: readonly string[] | undefined
   /** The Quadlet files of a Compose project are at the top of `files`, where they are placed like any others. */
   readonly isConverted?: boolean | undefined
 }
@@ -28,4 +32,7 @@ export type BuiltApplication = BuiltRevision & {
   /** The values that the project gives its secrets, by name. */
   readonly secrets: Readonly<Record<string, Uint8Array>>
   readonly newStorage: readonly NewStorage[]
+  readonly publishedPorts: readonly PublishedPort[]
+  /** The images that are pulled, although the project can build them. */
+  readonly buildable: readonly string[]
 }

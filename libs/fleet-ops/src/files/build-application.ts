@@ -57,5 +57,7 @@ export async function buildApplication(
     inputs: new Set(),
     secrets: {},
     newStorage: [],
+    publishedPorts: [],
+    buildable: [],
   })
 }

@@ -8,6 +8,7 @@ import {
   type SourceEntry,
   type SourceProblem,
   type SourceTree,
+  warnOfDockerResolver,
 } from '@cluster/rollout'
 import { isError } from '@cluster/unit-file/internal'
 import type { ApplicationSource, BuiltApplication } from './application-source.ts'
@@ -18,16 +19,38 @@ const composeSubdirectory = 'compose'
 
 export function buildComposeApplication(
   file: string,
-  { files: directory, directoryName, name, envFile, overrides, isConverted, only: _, ...facts }: ApplicationSource,
+  source: ApplicationSource,
 ): Result<BuiltApplication, readonly SourceProblem[]> {
-  const project = loadProject({ directory, directoryName, file, name, envFile, overrides })
+  const {
+    files: directory,
+    directoryName,
+    name,
+    envFile,
+    overrides,
+    isConverted,
+    only,
+    outerIgnoreFiles,
+    unpullable,
+    ...facts
+  } = source
+  const project = loadProject({
+    directory,
+    directoryName,
+    file,
+    isFileNamed: only !== undefined,
+    name,
+    envFile,
+    overrides,
+  })
   if (!project.ok) return project
   const converted = convertProject(project.value, {
     subdirectory: isConverted ? undefined : composeSubdirectory,
     cluster: facts.cluster,
+    outerIgnoreFiles,
+    unpullable,
   })
   if (!converted.ok) return converted
-  const { files: generated, secrets, newStorage, warnings } = converted.value
+  const { files: generated, secrets, newStorage, publishedPorts, buildable, warnings } = converted.value
   const unitFiles = createSourceTree(Object.fromEntries(generated.map(({ path, text }) => [path, text])))
   const shipped = shippedTree(directory, converted.value)
   // The generated files are not listed, or a mount of the whole directory would have them.
@@ -42,10 +65,14 @@ export function buildComposeApplication(
   // The findings of lint would concern lines that the user has not written.
   const built = buildRevision({ ...facts, name: project.value.name, files, unitFiles, skipsLint: true })
   if (!built.ok) return err([...warnings, ...built.error.filter(isError).map(cite)])
+  // The project's own files also have the values that became secrets, and the exact lines.
+  const resolvers = [...project.value.inputs].flatMap(([path, text]) => warnOfDockerResolver(path, text))
+  const isRepeated = ({ path, message }: SourceProblem): boolean =>
+    unitFiles.get(path) !== undefined && message === resolvers[0]?.message
   return ok({
     ...built.value,
     revision: { ...built.value.revision, isFromCompose: true },
-    warnings: [...warnings, ...built.value.warnings.map(cite)],
+    warnings: [...warnings, ...resolvers, ...built.value.warnings.filter((each) => !isRepeated(each)).map(cite)],
     name: project.value.name,
     files: layerTrees(shipped, unitFiles),
     unitFiles,
@@ -53,6 +80,8 @@ export function buildComposeApplication(
     inputs: new Set(project.value.inputs.keys()),
     secrets: Object.fromEntries(secrets),
     newStorage,
+    publishedPorts,
+    buildable,
   })
 }
 

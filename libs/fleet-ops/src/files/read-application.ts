@@ -1,11 +1,12 @@
 /** Reads a directory, or a single file, as an application. `apply`, `start`, `diff`, `what-if` and `lint` all do it here. */
 
-import type { TextFile } from '@cluster/compose'
+import type { IgnoreFile, TextFile } from '@cluster/compose'
 import { err, isPathWithin, ok, type Result } from '@cluster/prelude'
 import {
   errorAt,
   homeUnitOf,
   readUnitSources,
+  type SourceEntry,
   type SourceProblem,
   type SourceTree,
   walkTree,
@@ -14,14 +15,19 @@ import {
 import { directoryOf, fileNameOf } from '@cluster/unit-file/internal'
 import type { ApplicationSource, BuiltApplication } from './application-source.ts'
 import { buildApplication, findComposeFile } from './build-application.ts'
-import { isComposeOverride } from './compose-file.ts'
+import { isComposeOverride, isComposePath } from './compose-file.ts'
 import { layerTrees } from './overlay.ts'
 import { createLineLocator } from './quadlet-units.ts'
 import type { LocalDirectory, UnitFileReader } from './read-unit-files.ts'
 import type { LineLocator } from './unit-argument.ts'
 
 /** The options of `readApplication`. Spread `readRevisionFacts` into them, to build for a cluster. */
-export type ReadApplicationOptions = Omit<ApplicationSource, 'files' | 'only' | 'directoryName' | 'overrides'> & {
+export type ReadApplicationOptions = Omit<
+  ApplicationSource,
+  'files' | 'only' | 'directoryName' | 'overrides' | 'outerIgnoreFiles'
+> & {
+  /** The paths of Compose files that are merged after the named one, in this order. */
+  readonly composeFiles?: readonly string[] | undefined
   /** The paths of directories whose files replace those of the application; a later one takes precedence. */
   readonly overlays?: readonly string[] | undefined
 }
@@ -30,6 +36,8 @@ export type ReadApplicationOptions = Omit<ApplicationSource, 'files' | 'only' | 
 export type LocalApplication = BuiltApplication & {
   /** Finds the lines of the stored text that is made from a file, by the `source` of its group. */
   readonly locate: (source: string) => LineLocator
+  /** Reads the application again, with the result of `findImagesToBuild`. */
+  readonly withBuilds: (images: readonly string[]) => Promise<Result<LocalApplication, readonly SourceProblem[]>>
 }
 
 /** A directory, and how the paths of its files start. */
@@ -41,8 +49,9 @@ const prefixOf = (directory: string): string => directory.replace(/\/*$/, '/').r
 export async function readApplication(
   files: Pick<UnitFileReader, 'openDirectory'>,
   path: string,
-  { overlays: overlayPaths = [], ...source }: ReadApplicationOptions = {},
+  options: ReadApplicationOptions = {},
 ): Promise<Result<LocalApplication, readonly SourceProblem[]>> {
+  const { overlays: overlayPaths = [], composeFiles = [], ...source } = options
   const whole = path === '' ? undefined : await files.openDirectory(path)
   const only = whole === undefined ? fileNameOf(path) : undefined
   const opened = whole ?? (await files.openDirectory(directoryOf(path)))
@@ -55,14 +64,32 @@ export async function readApplication(
     overlays.push({ ...found, prefix: prefixOf(overlay) })
   }
   const tree = overlays.reduce((below, above) => layerTrees(below, withoutOverrides(above.tree)), base.tree)
-  const overrides = overlays.flatMap(readOverrides)
+  const named: TextFile[] = []
+  for (const file of composeFiles) {
+    if (!isComposePath(only ?? ''))
+      return err([
+        errorAt({ path, line: 1 }, 'only Compose files can be merged', 'give -f a file such as compose.yaml'),
+      ])
+    const text = textOf((await files.openDirectory(directoryOf(file)))?.tree.get(fileNameOf(file)))
+    if (text === undefined) return err([notFound(file, 'file of at most 1 MiB')])
+    named.push({ path: file, text })
+  }
+  const overrides = [...named, ...overlays.flatMap(readOverrides)]
   const nested = overlays.find(({ realPath }) => realPath && base.realPath && isPathWithin(realPath, base.realPath))
   if (nested !== undefined && findComposeFile(tree, only) === undefined) {
     const message = "the overlay is inside the application's directory, where its files count for every environment"
     return err([errorAt({ path: nested.prefix, line: 1 }, message, 'move it beside that directory')])
   }
 
-  const built = await buildApplication({ ...source, files: tree, only, overrides, directoryName: base.name })
+  const outerIgnoreFiles = await readOuterIgnoreFiles(files, base)
+  const built = await buildApplication({
+    ...source,
+    files: tree,
+    only,
+    overrides,
+    outerIgnoreFiles,
+    directoryName: base.name,
+  })
   const typed = (file: string): string => {
     if (file === '' || [source.envFile, ...overrides].some((each) => each?.path === file)) return file || path
     return `${(overlays.findLast(({ tree }) => withoutOverrides(tree).get(file) !== undefined) ?? base).prefix}${file}`
@@ -82,7 +109,9 @@ export async function readApplication(
     return { file: place.path, line: place.line, text: found.text }
   }
   const unused = overlays.flatMap((overlay) => findUnusedFiles(overlay, built.value))
-  return ok({ ...built.value, placeOf, locate, warnings: [...warnings.map(asTyped), ...unused] })
+  const withBuilds: LocalApplication['withBuilds'] = (unpullable) =>
+    readApplication(files, path, { ...options, unpullable })
+  return ok({ ...built.value, placeOf, locate, withBuilds, warnings: [...warnings.map(asTyped), ...unused] })
 }
 
 /** An overlay's Compose override is merged after the project's own, and must not replace it. */
@@ -93,10 +122,32 @@ const withoutOverrides = (tree: SourceTree): SourceTree => ({
 function readOverrides({ tree, prefix }: Layer): readonly TextFile[] {
   const top = tree.get('')
   return (top?.kind === 'directory' ? top.names.filter(isComposeOverride).sort() : []).flatMap((name) => {
-    const entry = tree.get(name)
-    const content = entry?.kind === 'file' ? entry.read() : undefined
-    return content?.ok ? { path: prefix + name, text: new TextDecoder().decode(content.value) } : []
+    const text = textOf(tree.get(name))
+    return text === undefined ? [] : { path: prefix + name, text }
   })
+}
+
+const textBytesMax = 1024 * 1024
+
+function textOf(entry: SourceEntry | undefined): string | undefined {
+  const content = entry?.kind === 'file' && entry.sizeBytes <= textBytesMax ? entry.read() : undefined
+  return content?.ok ? new TextDecoder().decode(content.value) : undefined
+}
+
+/** The patterns of the git repository that the directory is in, from its top to the directory's parent. */
+async function readOuterIgnoreFiles(
+  files: Pick<UnitFileReader, 'openDirectory'>,
+  { realPath = '', tree: own }: LocalDirectory,
+): Promise<readonly IgnoreFile[]> {
+  const names = own.get('.git') === undefined ? realPath.split('/').slice(1) : []
+  const found: IgnoreFile[] = []
+  for (let depth = names.length - 1; depth >= 0; depth--) {
+    const tree = (await files.openDirectory(`/${names.slice(0, depth).join('/')}`))?.tree
+    const texts = ['.git/info/exclude', '.gitignore'].flatMap((path) => textOf(tree?.get(path)) ?? [])
+    found.unshift({ pathToProject: names.slice(depth).join('/'), text: texts.join('\n') })
+    if (tree?.get('.git') !== undefined) return found
+  }
+  return []
 }
 
 const notFound = (path: string, what: string): SourceProblem =>

@@ -31,7 +31,11 @@ export type UnitFileReader = {
   /** Opens a directory; `''` is the working directory. `undefined` if the path leads to none. */
   readonly openDirectory: (path: string) => Promise<LocalDirectory | undefined>
   /** The name of the Compose project in a file at the top of a directory. Without it, the directory's name counts. */
-  readonly readProjectName?: (directory: LocalDirectory, file: string) => Promise<string | undefined>
+  readonly readProjectName?: (
+    directory: LocalDirectory,
+    file: string,
+    isFileNamed: boolean,
+  ) => Promise<string | undefined>
   /** Paths of the files that match a shell pattern. A backslash does not escape, because unit names contain it. */
   readonly glob: (pattern: string) => Promise<readonly string[]>
 }

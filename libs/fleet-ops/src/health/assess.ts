@@ -7,6 +7,7 @@ import type {
   FleetStoreMembership,
   UnitStatusKind,
 } from '@cluster/fleet-api'
+import { groupOf } from '@cluster/rollout'
 import { warnOfAnonymousVolumes } from '../anonymous-volumes.ts'
 import type { FleetSnapshot } from '../cluster/cluster-snapshot.ts'
 import type { MachinesById } from '../cluster/machine-label.ts'
@@ -176,7 +177,9 @@ export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: Derive
       ...data.notes,
       ...warnOfAnonymousVolumes(
         states.flatMap(({ name, report }) =>
-          report?.anonymousVolumes ? { unit: name, anonymousVolumes: report.anonymousVolumes } : [],
+          report?.anonymousVolumes && !isOfComposeProject(facts, name)
+            ? { unit: name, anonymousVolumes: report.anonymousVolumes }
+            : [],
         ),
       ),
     ],
@@ -191,3 +194,7 @@ export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: Derive
     ),
   }
 }
+
+/** Most Compose projects have an image with a `VOLUME` that they do not mount. `apply` and their own status warn of it. */
+const isOfComposeProject = ({ applications }: Pick<ClusterFacts, 'applications'>, unit: string): boolean =>
+  applications.some(({ isFromCompose, groups }) => isFromCompose && groups.some(({ name }) => name === groupOf(unit)))

@@ -21,8 +21,8 @@ export function createFileReader(folder: string): UnitFileReader {
     dropIns: async (path) => readDropIns(resolve(folder, path), path, list),
     exists: async (path) => tryOrUndefined(() => statSync(resolve(folder, path))) !== undefined,
     openDirectory: async (path) => (await import('./source-tree.ts')).openDirectory(resolve(folder, path)),
-    readProjectName: async ({ name, tree }, file) =>
-      (await import('./compose-name.ts')).readProjectName({ directory: tree, directoryName: name, file }),
+    readProjectName: async ({ name, tree }, file, isFileNamed) =>
+      (await import('./compose-name.ts')).readProjectName({ directory: tree, directoryName: name, file, isFileNamed }),
     glob: async (pattern) => (await import('./glob-files.ts')).globFiles(pattern, folder),
   }
 }

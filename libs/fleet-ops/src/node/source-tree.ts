@@ -50,14 +50,15 @@ function readEntry(root: string, path: string): SourceEntry | undefined {
     if (isInGitDirectory(inside) && !isInGitDirectory(path))
       return refuse(`the link leads to ${inside}, and .git may hold credentials`, 'remove the link')
     const stats = statSync(real)
+    const link = inside === path ? {} : { realPath: inside }
     if (stats.isDirectory()) {
       const isLoop = parentsOf(path).some((parent) => realpathSync(join(root, parent)) === real)
       return isLoop
         ? refuse('the link leads to a directory that contains it', 'remove the link')
-        : { kind: 'directory', names: readdirSync(real), attributes: attributesOf(stats) }
+        : { kind: 'directory', names: readdirSync(real), attributes: attributesOf(stats), ...link }
     }
     if (!stats.isFile()) return refuse('it is a socket, a pipe or a device', 'move it out of the directory')
-    return fileEntry(root, inside, stats)
+    return { ...fileEntry(root, inside, stats), ...link }
   } catch (error) {
     // A directory lists such a name with replacement characters, under which the file cannot be opened.
     if (path.includes('\ufffd')) return unusable(error) ?? refuse('its name is not valid UTF-8', 'rename it')
@@ -72,7 +73,7 @@ function readEntry(root: string, path: string): SourceEntry | undefined {
 const parentsOf = (path: string): readonly string[] =>
   path === '' ? [] : path.split('/').map((_, at, parts) => parts.slice(0, at).join('/'))
 
-function fileEntry(root: string, path: string, stats: Stats): SourceEntry {
+function fileEntry(root: string, path: string, stats: Stats): SourceEntry & { kind: 'file' } {
   const { mode, size } = stats
   // The mode of the directory itself does not count: it is often a home directory or a temporary one.
   const closed = parentsOf(path).find((parent) => parent !== '' && (statSync(join(root, parent)).mode & 0o001) === 0)

@@ -1,21 +1,22 @@
 /** Chooses the unit in which `exec` and `run` start a command. */
 import { type FleetUnit, isHealthyStatus, isUnitRunning } from '@cluster/fleet-api'
-import type { OpsContext } from '../context.ts'
 import { readUnitStatuses } from '../health/status.ts'
 import type { UnitHealth } from '../health/unit-health.ts'
-import { requireOneUnit } from './require-name.ts'
-import { resolveName } from './resolve-names.ts'
+import { requireOneUnit, unknownNameError } from './require-name.ts'
+import { type NameContext, resolveName } from './resolve-names.ts'
 
 /**
  * The one unit that a name stands for, or the best instance of a template. `isChosen` tells the latter.
  *
- * @throws the errors of `requireOneUnit`
+ * @throws FleetOpsError `fleet-ops/not-found`; the errors of `requireOneUnit`
  */
 export async function chooseUnit(
-  context: OpsContext,
+  context: NameContext,
   typed: string,
 ): Promise<{ readonly name: string; readonly isChosen: boolean }> {
-  const { kind, units } = await resolveName(context, typed)
+  const resolved = await resolveName(context, typed)
+  if (!resolved.exists) throw await unknownNameError(context, resolved)
+  const { kind, units } = resolved
   const instance = kind === 'template' ? bestInstance(units, await readUnitStatuses(context)) : undefined
   return { name: (instance ?? (await requireOneUnit(context, typed))).name, isChosen: instance !== undefined }
 }

@@ -6,6 +6,7 @@ import { baseName, templateNameOfInstance } from '../files/unit-argument.ts'
 import { joinTruncated } from '../text.ts'
 import { findSimilarUnitNames } from './lookup.ts'
 import {
+  findComposeService,
   isBareName,
   type NameContext,
   type ParsedName,
@@ -35,12 +36,13 @@ export async function suggestNames(
   const unit = parseName(word).name
   const group = templateNameOfInstance(unit) ?? unit
   const near = [
+    ...applications.flatMap((each) => findComposeService(each, word) ?? []),
     ...findSimilarUnitNames({ name, typed: word }, candidates(units.map((each) => each.name))),
     ...applications
       .filter((each) => nearestWords(word, [each.name]).length > 0 || each.groups.some((own) => own.name === group))
       .map((each) => `${each.name}/`),
   ]
-  return near.length === 0 ? undefined : `Did you mean ${near.slice(0, 5).join(', ')}?`
+  return near.length === 0 ? undefined : `Did you mean ${[...new Set(near)].slice(0, 5).join(', ')}?`
 }
 
 /** The error for an unknown name, with the nearest matches as its hint. */

@@ -71,8 +71,8 @@ export const isBareName = (typed: string): boolean => isApplicationName(typed) &
 const isApplicationName = (text: string): boolean => /^[A-Za-z0-9][\w.-]{0,62}$/.test(text)
 
 /**
- * Looks up what each argument means. An unknown name is a result. The working directory plays no part, except for a path
- * such as `../shop/`, `.` or `compose.yaml`.
+ * Looks up what each argument means. An unknown name is a result. The working directory counts only for a path such as
+ * `../shop/`, `.` or `compose.yaml`, and for the name of a service of its Compose project that means nothing else.
  *
  * @throws FleetApiError
  */
@@ -93,9 +93,30 @@ export async function resolveNames(
     const application = wanted === undefined ? undefined : await findApplication(context, wanted)
     if (application !== undefined || isGroupName(argument, includesTemplates)) listed ??= await fleet.listUnits(signal)
     const paths = kind === 'pattern' && name.includes('/') ? await context.files?.glob(name) : undefined
-    names.push(matchName(argument, { named, listed, application, paths }, includesTemplates))
+    const found = matchName(argument, { named, listed, application, paths }, includesTemplates)
+    // A command about stored files, such as `destroy`, needs the whole name.
+    const service = found.exists || includesTemplates ? undefined : await findServiceHere(context, argument)
+    names.push(service === undefined ? found : await resolveName(context, service, { includesUnreadable }))
   }
   return toUnitSelection(names)
+}
+
+/** The unit, or the template, of a service in an application that was made from a Compose project. */
+export const findComposeService = (
+  { name, isFromCompose, groups }: ApplicationStatus,
+  service: string,
+): string | undefined =>
+  groups.find(
+    (group) => isFromCompose && [`${name}-${service}.service`, `${name}-${service}@.service`].includes(group.name),
+  )?.name
+
+/** What `web` means in the directory of a Compose project, as for `docker compose logs web`. */
+async function findServiceHere(context: NameContext, { typed, name }: ParsedName): Promise<string | undefined> {
+  const here = isBareName(typed) ? await context.files?.openDirectory('') : undefined
+  if (here === undefined || composeFileOf(here.tree) === undefined || here.tree.get(name) !== undefined)
+    return undefined
+  const project = await findApplication(context, '.')
+  return project && findComposeService(project, typed)
 }
 
 /** Like {@link resolveName}, without requests. The mirror's applications must have their instances. */
@@ -200,7 +221,9 @@ async function findApplication({ fleet, files, signal }: NameContext, nameOrPath
   const { name, tree } = directory
   const file = named ?? composeFileOf(tree)
   const project =
-    file === undefined ? undefined : await readStatus((await files?.readProjectName?.(directory, file)) ?? name)
+    file === undefined
+      ? undefined
+      : await readStatus((await files?.readProjectName?.(directory, file, named !== undefined)) ?? name)
   if (project?.isFromCompose) return project
   const status = named === undefined ? await readStatus(name) : undefined
   return status?.groups.some(({ source }) => source !== undefined && tree.get(source) !== undefined)

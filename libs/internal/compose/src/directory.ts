@@ -14,8 +14,10 @@ export type DirectoryEntry =
       readonly read: () => Result<Uint8Array, Refusal>
       /** The path of the file, or of a directory above it, that other users may not read. */
       readonly privateAt?: string | undefined
+      /** Its path without links, if that is another one. */
+      readonly realPath?: string | undefined
     }
-  | { readonly kind: 'directory'; readonly names: readonly string[] }
+  | { readonly kind: 'directory'; readonly names: readonly string[]; readonly realPath?: string | undefined }
   /** A link to /dev/null. */
   | { readonly kind: 'masked' }
   | ({ readonly kind: 'unusable' } & Refusal)

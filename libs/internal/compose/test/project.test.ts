@@ -72,7 +72,8 @@ it.each([
   ['ports: [80:80]\n    restart: on-failure:3', ['Recover=no']],
   ['healthcheck: {test: check}', []],
   ['x-fleet: {HealthCheck: tcp}', []],
-  ['user: a\n  b: {image: b, depends_on: [a]}', []],
+  ['user: a\n  b: {image: b, depends_on: [a]}', ['RemainAfterExit=yes', 'Recover=no']],
+  ['user: a\n  b: {image: b, depends_on: {a: {condition: service_healthy}}}', []],
 ])('a service with %j may finish, or is not started again, by %j', (keys, expected) => {
   const lines = convert(withKeys(keys)).lines('shop-a.container')
   expect(lines.filter((line) => /^(?:RemainAfterExit|Recover)=/.test(line))).toEqual(expected)
@@ -297,13 +298,13 @@ describe('files', () => {
     expect(lines('shop-a.container')).toContain('Volume=./data/certs:/d/certs:ro')
   })
 
-  it('no env file travels with a directory, whatever its name, and other files of that name do', () => {
-    const files = { '.env': 'A=1', 'd/link': 'A=1', 'd/.envrc': 'x', 'd/off': 'B=2', 'd/compose.yaml': 'other' }
+  it('no env file travels with a directory, whatever its name', () => {
+    const files = { '.env': 'A=1', 'd/link': 'A=1', 'd/.envrc': 'x', 'd/off': 'B=2', 'd/site.yaml': 'other' }
     const { conversion } = convert(
       `${withKeys('volumes: [./d:/d:ro]')}  b: {image: b, profiles: [x], env_file: d/off}`,
       files,
     )
-    expect(conversion?.shipped).toEqual(['d', 'd/compose.yaml'])
+    expect(conversion?.shipped).toEqual(['d', 'd/site.yaml'])
   })
 
   it('secrets come from a file, a variable or the cluster, and a config is a file of the revision', () => {
@@ -361,7 +362,7 @@ describe('files', () => {
   it('a build gets its context without ignored files, env files and secrets, and the registry of its base images', () => {
     const files = {
       Dockerfile: 'ARG V=20\nFROM node:${V} AS deps\nFROM ghcr.io/a/b\nCOPY --from=deps /a /a\n',
-      '.dockerignore': '**/node_modules\ndocs\n!docs/keep\n',
+      '.dockerignore': '**/node_modules\ndocs\n!docs/keep\n!.npmrc\n',
       ...Object.fromEntries(
         ['.npmrc', '.env', 'vars', 'pw', 'src/a.js', 'src/node_modules/x', 'docs/keep', 'docs/drop', '.git/HEAD'].map(
           (path) => [path, ''],

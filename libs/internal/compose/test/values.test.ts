@@ -158,13 +158,6 @@ describe('a password', () => {
       "ExecStartPre=/bin/sh -fuc ': $$COMPOSE_WORD_PORT $$COMPOSE_WORD_PW'",
     ])
   })
-
-  it('gets one warning about the disk for the whole project', () => {
-    const keys = { image: 'a', environment: { PASSWORD: 'sesame' } }
-    expect(convert({ services: { a: keys, b: keys } }).warnings).toEqual([
-      expect.stringContaining('disk in plain text'),
-    ])
-  })
 })
 
 it('literal settings stay in the unit, also those about a password', () => {

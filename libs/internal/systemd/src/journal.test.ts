@@ -52,6 +52,7 @@ describe('readEntry', () => {
 
   it.each([
     ['bytes', [72, 105, 255], 'Hi\uFFFD'],
+    ['a line with its line feed', 'one\ntwo\n', 'one\ntwo'],
     ['a repeated field', ['one', 'two'], 'one'],
     ['repeated bytes', [[72, 105], 'two'], 'Hi'],
     ['a field that was left out', null, ''],

@@ -187,7 +187,8 @@ export function parseJournalLine(line: string, units: readonly string[]): Journa
   const subject = isAboutOther ? (text('UNIT') ?? text('COREDUMP_UNIT') ?? text('OBJECT_SYSTEMD_UNIT')) : undefined
   return {
     timeMs: microseconds / 1000,
-    message: text('MESSAGE') ?? '',
+    // podman's log driver keeps the line feed.
+    message: text('MESSAGE')?.replace(/\r?\n$/, '') ?? '',
     unit: subject ?? writer ?? units[0] ?? '',
     pid: numberOf(text('_PID') ?? text('SYSLOG_PID')),
     priority: numberOf(text('PRIORITY')),

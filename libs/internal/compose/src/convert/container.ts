@@ -206,12 +206,12 @@ const seconds = (ms: number): number => Math.ceil(ms / 1000)
  * Whether the exit status 0 means that the service has finished. A Compose file does not mark a setup task, so this is any
  * service that Compose would not restart then, and that nothing shows to be a server.
  */
-function mayFinish({ name, service }: Target, { edges }: StartOrder): boolean {
+function mayFinish({ name, service }: Target, { jobs, checked }: StartOrder): boolean {
   const { restart, ports = [], 'x-fleet': own } = service
   const isKeptRunning = restart?.text === 'always' || restart?.text === 'unless-stopped'
-  const isNeeded = [...edges.values()].flat().some((dependency) => dependency.name === name)
+  const isAwaited = jobs.has(name) || checked.has(name)
   const serves = ports.length > 0 || hasHealthTest(service) || own?.has('Port') || own?.has('HealthCheck')
-  return !(isKeptRunning || isNeeded || serves)
+  return !(isKeptRunning || isAwaited || serves)
 }
 
 function writeRestart({ problems }: Context, { name, service, unit }: Target, { jobs }: StartOrder): void {

@@ -23,6 +23,14 @@ export type NewStorage = {
   readonly isEmpty: boolean
 }
 
+/** A port of the project's machine that a service opens. */
+export type PublishedPort = {
+  readonly service: string
+  /** As `ports` has it, such as `127.0.0.1:8080:80` or `53/udp`; `all ports` for `network_mode: host`. */
+  readonly port: string
+  readonly at: Place
+}
+
 export type Context = {
   readonly project: Project
   readonly deployed: Deployed
@@ -37,6 +45,11 @@ export type Context = {
   /** The paths of the project that travel with the units. */
   readonly shipped: Set<string>
   readonly newStorage: Map<string, NewStorage>
+  readonly publishedPorts: PublishedPort[]
+  /** Whether git ignores a path of the project. */
+  readonly isGitIgnored: (path: string) => boolean
+  readonly unpullable: readonly string[]
+  readonly buildable: Set<string>
 }
 
 /** The limit of a cluster's secret. */

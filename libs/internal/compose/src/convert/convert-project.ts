@@ -5,9 +5,10 @@ import { resolvePath } from '../directory.ts'
 import type { Project } from '../load/load-project.ts'
 import { type ComposeProblem, createProblems } from '../problem.ts'
 import { writeContainer } from './container.ts'
-import type { Context, GeneratedFile, NewStorage } from './context.ts'
+import type { Context, GeneratedFile, NewStorage, PublishedPort } from './context.ts'
 import { planStartOrder } from './dependencies.ts'
 import { checkRenamedDirectory, readDeployed } from './deployed.ts'
+import { createGitignore, type IgnoreFile } from './gitignore.ts'
 
 /** The options of `convertProject`. */
 export type ConvertOptions = {
@@ -15,6 +16,10 @@ export type ConvertOptions = {
   readonly subdirectory?: string | undefined
   /** The cluster's units. With them, a project joins the networks of others, and a rename that loses data is refused. */
   readonly cluster?: ClusterUnits | undefined
+  /** The files with git's patterns above the project's directory, from the top of the repository down. */
+  readonly outerIgnoreFiles?: readonly IgnoreFile[] | undefined
+  /** Those of `buildable` that cannot be pulled. They are built, as by Compose. */
+  readonly unpullable?: readonly string[] | undefined
 }
 
 /** The result of `convertProject`. */
@@ -26,6 +31,9 @@ export type Conversion = {
   /** The files and directories of the project that the units need, sorted. One that does not exist is an empty directory. */
   readonly shipped: readonly string[]
   readonly newStorage: readonly NewStorage[]
+  readonly publishedPorts: readonly PublishedPort[]
+  /** The images that are pulled, although their service has `build` and no `pull_policy`. */
+  readonly buildable: readonly string[]
   /** Those of the project too. */
   readonly warnings: readonly ComposeProblem[]
 }
@@ -37,7 +45,7 @@ export type Conversion = {
  */
 export function convertProject(
   project: Project,
-  { subdirectory, cluster = new Map() }: ConvertOptions = {},
+  { subdirectory, cluster = new Map(), outerIgnoreFiles = [], unpullable = [] }: ConvertOptions = {},
 ): Result<Conversion, readonly ComposeProblem[]> {
   const problems = createProblems(project.warnings)
   const secretPaths = [...project.secrets.values()].flatMap(({ file }) =>
@@ -53,21 +61,20 @@ export function convertProject(
     secretFiles: new Set(secretPaths.flatMap((resolved) => (resolved.kind === 'project' ? resolved.path : []))),
     shipped: new Set(),
     newStorage: new Map(),
+    publishedPorts: [],
+    isGitIgnored: createGitignore(project.directory, outerIgnoreFiles),
+    unpullable,
+    buildable: new Set(),
   }
   checkRenamedDirectory(project, context.deployed, problems)
   const order = planStartOrder(context)
   for (const [name, service] of project.services) writeContainer(context, name, service, order)
-  const [variable] = [...project.services]
-    .filter(([name]) => context.secrets.has(`${name}.env`) || context.secrets.has(`${name}.podman.env`))
-    .flatMap(([, { environment, at }]) => (environment.size > 0 ? at : []))
-  if (variable !== undefined) {
-    const message = "podman writes a container's variables to the machine's disk in plain text"
-    problems.warn(variable, message, 'for a password, prefer secrets with a variable such as POSTGRES_PASSWORD_FILE')
-  }
   return problems.conclude({
     files: [...context.files.values()].sort((one, other) => (one.path < other.path ? -1 : 1)),
     secrets: context.secrets,
     shipped: [...context.shipped].sort(),
     newStorage: [...context.newStorage.values()],
+    publishedPorts: context.publishedPorts,
+    buildable: [...context.buildable],
   })
 }

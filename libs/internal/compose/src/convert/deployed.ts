@@ -15,6 +15,9 @@ import type { Problems } from '../problem.ts'
 /** The labels that Compose gives each container. Programs such as Traefik read them, and so does this module. */
 export const composeLabels = { project: 'com.docker.compose.project', service: 'com.docker.compose.service' } as const
 
+/** The label of a container whose image was built because it could not be pulled. It has that image's name. */
+export const builtImageLabel = 'fleet.built-instead-of'
+
 export type Deployed = ReturnType<typeof readDeployed>
 
 export function readDeployed(cluster: ClusterUnits, project: string) {
@@ -29,12 +32,21 @@ export function readDeployed(cluster: ClusterUnits, project: string) {
     const [of, service] = Object.values(composeLabels).map((label) => find(`Label=${label}=`)?.slice(label.length + 1))
     return of === undefined || service === undefined
       ? []
-      : { unit, project: of, service, image: find('Image=') ?? '', data }
+      : {
+          unit,
+          project: of,
+          service,
+          image: find('Image=') ?? '',
+          data,
+          built: find(`Label=${builtImageLabel}=`)?.slice(builtImageLabel.length + 1),
+        }
   })
   const own = containers.filter((each) => each.project === project).map(({ unit }) => unit)
   return {
     /** The application that has each network, by its name in podman. */
     foreignNetworks,
+    /** The images that the project has built in place of a pull. */
+    builtImages: new Set(containers.flatMap((each) => (each.project === project && each.built) || [])),
     /** The volumes and paths that units write to. */
     volumes: new Set(writers.keys()),
     /** The unit of another application whose volume this is. The one that has had it first follows no other. */

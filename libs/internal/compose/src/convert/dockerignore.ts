@@ -31,6 +31,13 @@ export function parseDockerignore(file: string, text: string, problems: Problems
   }
 }
 
+/** The paths that an exception names without a wildcard, such as `!.npmrc`. */
+export const findNamedExceptions = (text: string): readonly string[] =>
+  text.split('\n').flatMap((line) => {
+    const [, pattern] = /^!\s*([^*?[\\]+)$/.exec(line.trim()) ?? []
+    return pattern === undefined ? [] : clean(pattern)
+  })
+
 /** Go's `filepath.Clean`, without a leading slash. */
 function clean(pattern: string): string {
   const parts: string[] = []

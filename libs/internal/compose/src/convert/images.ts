@@ -6,11 +6,12 @@ import type { Service } from '../load/schema.ts'
 import { createProblems, type Place } from '../problem.ts'
 import { derive, literal, type Value } from '../value.ts'
 import { addPlainFile, type Context } from './context.ts'
-import { parseDockerignore } from './dockerignore.ts'
+import { builtImageLabel } from './deployed.ts'
+import { findNamedExceptions, parseDockerignore } from './dockerignore.ts'
 import type { Target } from './mounts.ts'
 import { isPassword } from './passwords.ts'
 import { createQuadletWriter } from './quadlet-writer.ts'
-import { quoteFleetPath, ship } from './shipping.ts'
+import { describeUnnamed, quoteFleetPath, ship } from './shipping.ts'
 
 type Build = NonNullable<Service['build']>
 
@@ -20,14 +21,22 @@ const imageName = /^[A-Za-z\d][\w.:/-]*[\w](?:@\w+:[\da-f]+)?$|^[a-z\d]$/
 const localTagOf = ({ project }: Context, service: string): string =>
   `localhost/${project.name}-${service}`.toLowerCase()
 
-const buildOf = ({ build, image, pull_policy: policy }: Service): Build | undefined =>
-  !image?.text || policy?.text === 'build' ? build : undefined
+/** With both `image` and `build`, and without `pull_policy`, Compose builds the image if it cannot be pulled. */
+const mayBuild = ({ build, pull_policy: policy }: Service): boolean => build !== undefined && !policy?.text
+
+function buildOf({ unpullable, deployed }: Context, service: Service): Build | undefined {
+  const { build, image, pull_policy: policy } = service
+  if (!image?.text || policy?.text === 'build') return build
+  const name = qualifyImage(image.text)
+  // Compose then has the image, and tries no further pull. So the next plan equals this one without asking a registry.
+  return mayBuild(service) && (unpullable.includes(name) || deployed.builtImages.has(name)) ? build : undefined
+}
 
 /** The service whose build has this name in `image` or `tags`. */
-function findBuilder({ project }: Context, image: string) {
+function findBuilder(context: Context, image: string) {
   const normalize = (name: string): string => qualifyImage(name).replace(/:latest$/, '')
-  for (const [name, service] of project.services) {
-    const build = buildOf(service)
+  for (const [name, service] of context.project.services) {
+    const build = buildOf(context, service)
     const tags = [service.image ?? [], build?.tags ?? []].flat()
     if (build && tags.some(({ text }) => normalize(text) === normalize(image))) return { name, service, build }
   }
@@ -38,11 +47,14 @@ export function writeImage(context: Context, target: Target): undefined {
   const { problems } = context
   const { service, unit } = target
   const { build, image, pull_policy: policy } = service
-  if (build !== undefined && buildOf(service) !== undefined) {
+  if (build !== undefined && buildOf(context, service) !== undefined) {
     useBuild(context, target, build, build.at)
+    if (image?.text && mayBuild(service))
+      unit.pairs('Label', new Map([[builtImageLabel, literal(qualifyImage(image.text), image.at)]]))
     return
   }
   if (!image?.text) return problems.error(service.at, `${target.name} has no image`, 'add image or build')
+  if (image.text.startsWith('oci:')) return writeSavedImage(context, target, image)
   if (!imageName.test(image.text))
     problems.error(image.at, `${image.text} is not the name of an image`, 'write NAME:TAG')
   const builder = findBuilder(context, image.text)
@@ -50,17 +62,25 @@ export function writeImage(context: Context, target: Target): undefined {
     useBuild(context, { ...builder, unit }, builder.build, image.at)
     return
   }
-  if (build !== undefined)
-    problems.warn(
-      build.at,
-      'build is ignored, and the image is pulled',
-      'to build it on the machine, write pull_policy: build',
-    )
+  if (mayBuild(service)) context.buildable.add(qualifyImage(image.text))
   // podman would search other registries for a short name, or refuse it.
   unit.set('Image', derive(qualifyImage(image.text), image))
   if (policy?.text === 'always' || policy?.text === 'never') unit.set('Pull', policy)
   else if (policy !== undefined && !/^(?:missing|if_not_present|)$/.test(policy.text))
     problems.warn(policy.at, 'pull_policy is ignored', 'to get a newer image, run "fleetctl apply --pull"')
+}
+
+/** An image that `fleetctl image save` has written into the project's directory. */
+function writeSavedImage(context: Context, { unit }: Target, { text, at }: Value): undefined {
+  const resolved = resolvePath(text.slice('oci:'.length))
+  if (resolved.kind !== 'project' || !/^[\w./-]+$/.test(resolved.path))
+    return context.problems.error(
+      at,
+      `${text} is no image in the project's directory`,
+      'run "fleetctl image save IMAGE image" there, and write image: oci:./image',
+    )
+  ship(context, resolved.path, { at, named: 'all', remedy: 'save the image again with "fleetctl image save"' })
+  unit.add('Container', 'Image', `oci:${filesPlaceholder}/${resolved.path}`, at)
 }
 
 /** Lets `unit` run the image that the service `name` builds. */
@@ -132,13 +152,23 @@ function writeLocalContext(context: Context, { name, unit }: Target, build: Buil
   if (patterns === undefined)
     return problems.error(at, `./${ignoreFile} cannot be read`, 'make it a text file of at most 1 MiB in the directory')
   const verdictOf = parseDockerignore(ignoreFile, patterns, problems)
-  const rules = { at, remedy: 'leave it out with .dockerignore, or build the image elsewhere and name it with image' }
-  const hidden = ship(context, root.path, {
+  const named = [usualIgnoreFile, path, ...findNamedExceptions(patterns).map((each) => joinPath(root.path, each))]
+  const rules = {
+    at,
+    named,
+    remedy: 'leave it out with .dockerignore, or build the image elsewhere and name it with image',
+  }
+  const { hidden, unnamed } = ship(context, root.path, {
     ...rules,
     // podman applies the patterns again, to the files that other services ship below the context.
     verdictOf: (each) =>
       each === usualIgnoreFile ? 'included' : verdictOf(each.slice(joinPath(root.path, '').length)),
   })
+  if (unnamed[0] !== undefined) {
+    const pattern = unnamed[0].slice(joinPath(root.path, '').length)
+    const remedy = `list each in ${ignoreFile}: as ${pattern} if the build does not need it, or as !${pattern} if it may be read`
+    problems.warn(at, describeUnnamed(unnamed), remedy)
+  }
   ship(context, path, rules)
   for (const each of [root.path || '.', path, ...hidden]) unit.add('X-Fleet', 'File', quoteFleetPath(each), at)
   unit.add('Build', 'SetWorkingDirectory', `${filesPlaceholder}/${root.path}`.replace(/\/$/, ''), source.at)

@@ -10,7 +10,7 @@ import { derive, literal, type Value } from '../value.ts'
 import { addPlainFile, addSecret, type Context, resourceNameOf, secretBytesMax } from './context.ts'
 import { isPassword } from './passwords.ts'
 import { createQuadletWriter, type QuadletWriter } from './quadlet-writer.ts'
-import { isWithheld, privacyOf, quoteFleetPath, ship } from './shipping.ts'
+import { describeUnnamed, isWithheld, privacyOf, quoteFleetPath, ship } from './shipping.ts'
 
 /** A service that is being converted. */
 export type Target = { readonly name: string; readonly service: Service; readonly unit: QuadletWriter }
@@ -173,23 +173,24 @@ function writeProjectBind(context: Context, target: Target, mount: Mount, path: 
     context.newStorage.set(`./${path}`, { kind: 'path', name: `./${path}`, at, isEmpty })
   }
   const onMachine = 'put it on a machine, write its absolute path here, and name that machine with MachineID in x-fleet'
-  const hidden = isReadOnly
+  const named = findBoundPaths(context).map((each) => each.path)
+  const { hidden, unnamed } = isReadOnly
     ? ship(context, path, {
         at,
+        named,
         remedy: `mount each private file by itself with :ro, which makes it a secret; or ${onMachine}`,
       })
     : ship(context, path, {
         at,
+        named,
         bytesMax: seedBytesMax,
         remedy: `if the container only reads it, add :ro; if it is data, ${onMachine}`,
       })
   for (const name of isReadOnly ? hidden : []) target.unit.add('X-Fleet', 'File', quoteFleetPath(name), at)
-  if (!isReadOnly && hidden.length > 0)
-    problems.warn(
-      at,
-      'hidden files at the top of the directory are not copied into a writable mount',
-      'mount those that it needs by themselves',
-    )
+  // A writable directory is data, and must not start with a part of it. The project's own directory always has such files.
+  const report = isReadOnly || path === '' ? problems.warn : problems.error
+  if (unnamed.length > 0)
+    report(at, describeUnnamed(unnamed), `mount each that the container needs by itself; or ${onMachine}`)
   writeLine(target, relativeToUnit(context, path), mount)
   for (const inner of isReadOnly ? findDataBelow(context, path) : []) {
     const destination = `${mount.target}/${inner.slice(joinPath(path, '').length)}`
@@ -199,14 +200,21 @@ function writeProjectBind(context: Context, target: Target, mount: Mount, path: 
   return !isReadOnly
 }
 
-/** The paths below a read-only mount that a service writes to. The revision's copy would never show what it writes. */
-const findDataBelow = ({ project }: Context, directory: string): readonly string[] =>
+/** The paths of the project that its services mount. */
+const findBoundPaths = ({ project }: Context) =>
   [...project.services.values()]
-    .flatMap(({ volumes = [] }) => volumes.filter(({ type, isReadOnly }) => type === 'bind' && !isReadOnly))
-    .map(({ source }) => resolvePath(source))
-    .flatMap((resolved) => (resolved.kind === 'project' ? resolved.path : []))
+    .flatMap(({ volumes = [] }) => volumes.filter(({ type }) => type === 'bind'))
+    .flatMap(({ source, isReadOnly }) => {
+      const resolved = resolvePath(source)
+      return resolved.kind === 'project' ? { path: resolved.path, isReadOnly } : []
+    })
+
+/** The paths below a read-only mount that a service writes to. The revision's copy would never show what it writes. */
+const findDataBelow = (context: Context, directory: string): readonly string[] =>
+  findBoundPaths(context)
+    .flatMap(({ path, isReadOnly }) => (isReadOnly ? [] : path))
     .filter((path) => path !== directory && isPathWithin(path, directory || '.'))
-    .filter((path) => project.directory.get(path)?.kind !== 'file' || !project.inputs.has(path))
+    .filter((path) => context.project.directory.get(path)?.kind !== 'file' || !context.project.inputs.has(path))
 
 /** Quadlet resolves a relative path from the directory of its file. */
 const relativeToUnit = ({ prefix }: Context, path: string): string =>

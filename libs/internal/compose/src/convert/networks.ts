@@ -21,6 +21,7 @@ export function writeNetworks(context: Context, target: Target): void {
   const lowPorts = 'net.ipv4.ip_unprivileged_port_start'
   if (hasOwnNamespace && !service.sysctls?.has(lowPorts)) unit.add('Container', 'Sysctl', `${lowPorts}=0`)
   if (mode !== undefined) {
+    if (mode.text === 'host') context.publishedPorts.push({ service: name, port: 'all ports', at: mode.at })
     const [, peer] = /^service:(.*)/.exec(mode.text) ?? []
     if (service.networks?.size)
       problems.error(mode.at, 'network_mode and networks exclude each other', 'remove one of them')
@@ -125,8 +126,8 @@ function writeNetwork(context: Context, key: string, network: Network, user: Pla
 const renderRange = ({ first, last }: PortRange): string => (first === last ? `${first}` : `${first}-${last}`)
 
 function writePort(
-  { problems }: Context,
-  { service, unit }: Target,
+  { problems, publishedPorts }: Context,
+  { name, service, unit }: Target,
   { at, address, published, target, protocol }: Port,
 ): void {
   const isSingle = target.first === target.last
@@ -150,11 +151,10 @@ function writePort(
     : isSingle && protocol !== 'sctp'
       ? `\${${portVariable(`${protocol}${target.first}`)}}`
       : ''
-  const parts = [address.includes(':') ? `[${address}]` : address, host, renderRange(target)]
-  unit.add(
-    'Container',
-    'PublishPort',
-    `${parts.join(':').replace(/^:+/, '')}${protocol === 'tcp' ? '' : `/${protocol}`}`,
-    at,
-  )
+  const render = (hostPort: string): string => {
+    const parts = [address.includes(':') ? `[${address}]` : address, hostPort, renderRange(target)]
+    return `${parts.join(':').replace(/^:+/, '')}${protocol === 'tcp' ? '' : `/${protocol}`}`
+  }
+  unit.add('Container', 'PublishPort', render(host), at)
+  publishedPorts.push({ service: name, port: render(fixed ? host : ''), at })
 }

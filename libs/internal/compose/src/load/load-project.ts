@@ -27,8 +27,10 @@ export type LoadOptions = {
   readonly directory: ProjectDirectory
   /** The project's name if nothing else gives one. */
   readonly directoryName: string
-  /** The Compose file, at the top of the directory. If it has one of Compose's default names, its override is read too. */
+  /** The Compose file, at the top of the directory. */
   readonly file: string
+  /** The user has named the file. As in Compose, it is then read without the override that the directory may have. */
+  readonly isFileNamed?: boolean | undefined
   /** Takes precedence over `COMPOSE_PROJECT_NAME` in `.env`, and over `name`. */
   readonly name?: string | undefined
   /** Replaces `.env`. */
@@ -67,7 +69,7 @@ function readFiles(options: LoadOptions) {
   const { directory, file, overrides = [] } = options
   const problems = createProblems()
   const fits = createSizeLimit(problems)
-  const inputs = new Map([options.envFile ?? [], overrides].flat().map(({ path, text }) => [path, text]))
+  const inputs = new Map([options.envFile ?? []].flat().map(({ path, text }) => [path, text]))
   const read = (path: string, at: Place = { path, line: 1 }): string | undefined => {
     const entry = directory.get(path)
     const content = entry && readBytes(entry, textBytesMax)
@@ -81,9 +83,10 @@ function readFiles(options: LoadOptions) {
   const variables = parseDotenv(options.envFile?.path ?? '.env', envText ?? '', () => undefined, problems, fits)
   const top = { path: file, line: 1 }
   if (directory.get(file) === undefined) problems.error(top, 'there is no such file', 'check the name')
-  const texts = [file, ...overrideOf(file, directory)]
+  const texts = [file, ...(options.isFileNamed ? [] : overrideOf(file, directory))]
     .map((path) => ({ path, text: read(path) ?? '' }))
     .concat(overrides)
+  for (const { path, text } of overrides) inputs.set(path, text)
   const parse = (toValue: (text: string, at: Place) => Value, limit: SizeLimit) =>
     mergeDocuments(texts.flatMap(({ path, text }) => parseYaml(path, text, toValue, problems, limit)))
 
@@ -122,8 +125,7 @@ export function loadProject(options: LoadOptions): Result<Project, readonly Comp
 
   const loader = { problems, hasEnvFile: envText !== undefined, lookup, read, fits }
   const others = variables.get('COMPOSE_FILE')
-  if (others !== undefined)
-    problems.warn(others.at, 'COMPOSE_FILE is ignored', 'put the additions into compose.override.yaml')
+  if (others !== undefined) problems.warn(others.at, 'COMPOSE_FILE is ignored', 'name each file with -f')
   const { networks, volumes, secrets, configs } = (root && topLevel(root, loader)) ?? {}
   const services = readServices(childOf(root, 'services'), loader)
   for (const service of services.values()) countUses(service, root, loader)

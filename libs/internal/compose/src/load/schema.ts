@@ -170,7 +170,9 @@ export const service = fields({
     fields({
       condition: oneOf('service_started', 'service_healthy', 'service_completed_successfully'),
       required: boolean,
-      restart: mapped(boolean, ({ value }, context, node) => (value ? ignored()(node, context) : undefined)),
+      restart: mapped(boolean, ({ value }, context, node) =>
+        value ? ignored('remove it: the dependency keeps its address over a restart')(node, context) : undefined,
+      ),
     }),
   ),
   devices: listOf(device, ({ text }) => /^[^:]*:(\/[^:]*)/.exec(text)?.[1] ?? text.split(':', 1).join()),

@@ -19,7 +19,8 @@ import {
 import { type FileEntry, fileSetDirectory, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
 import { findProgramNeeds, findShippedPrograms, type KnownMachine, withArchitecture } from './architecture.ts'
-import { type BlobCollector, isLargeSource, readShareable } from './blob-collector.ts'
+import { type BlobCollector, isLargeSource, readContent, readShareable } from './blob-collector.ts'
+import { warnOfDockerResolver } from './docker-resolver.ts'
 import { type Draft, withFirstCommands, withLines } from './draft.ts'
 import { encodeFileSet } from './encoding.ts'
 import { type AttachedImages, attachImages } from './images.ts'
@@ -101,6 +102,7 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: U
   if (problems.length === before) problems.push(...checkReferences(draft, text, shipped, paths, lineOf))
   problems.push(...checkPrograms(draft, context))
   problems.push(...shipped.flatMap((path) => checkIfEnvironmentFile(draft, path, context)))
+  if (isQuadletFile(draft.path)) problems.push(...checkResolvers([draft.path, ...shipped, ...relative], context))
   const seeds = relative.filter(isData).flatMap((path) => collectSeeds(draft, path, context))
   if (seeds.length > 0) {
     const script = renderSeedScript(place, new Map(seeds))
@@ -185,6 +187,17 @@ function collect({ path, entries, at }: Named, { collector, usesArchives }: File
   const large = entries.filter(({ entry }) => isLargeSource(entry))
   return [...large.flatMap(add), ...collector.addArchives(path, small, at)]
 }
+
+/** Searches the small files at these paths for the address of Docker's resolver. */
+const checkResolvers = (named: readonly string[], { tree, expand, images }: UnitContext): readonly SourceProblem[] =>
+  [...new Set(named)]
+    .filter((path) => !images.directories.includes(path))
+    .flatMap(expand)
+    .flatMap((path) => walkShippedPath(tree, partsOf(path).join('/')))
+    .flatMap(({ path, entry }) => {
+      const content = entry.kind === 'file' ? readContent(entry) : undefined
+      return content?.ok ? warnOfDockerResolver(path, new TextDecoder().decode(content.value)) : []
+    })
 
 /** Warns of passwords in a shipped file, if the unit's text reads it as an env file. */
 function checkIfEnvironmentFile(

@@ -36,8 +36,15 @@ export type SourceEntry =
       /** The path of the file, or of a directory above it, that other users may not read. */
       readonly privateAt?: string | undefined
       readonly attributes?: Attributes | undefined
+      /** Its path in the tree without links, if that is another one. */
+      readonly realPath?: string | undefined
     }
-  | { readonly kind: 'directory'; readonly names: readonly string[]; readonly attributes?: Attributes | undefined }
+  | {
+      readonly kind: 'directory'
+      readonly names: readonly string[]
+      readonly attributes?: Attributes | undefined
+      readonly realPath?: string | undefined
+    }
   /** A link to /dev/null, which disables a unit or a drop-in. */
   | { readonly kind: 'masked' }
   /** A special file, a link that leaves the directory or loops, a directory that cannot be read. */

@@ -616,3 +616,11 @@ it('a failed start by hand is over when a timer has run the oneshot with success
     })
   expect([reasonAfter(0), reasonAfter(1)?.kind]).toEqual([undefined, 'refused'])
 })
+
+it('advises on a service of a Compose project that has ended in the keys of Compose', () => {
+  const hintFor = (text: string) => diagnose('web.service', text, started('done', { result: 'success' }))?.hint
+  expect([web, `${web}[X-Container]\nLabel=com.docker.compose.service=web\n`].map(hintFor)).toEqual([
+    expect.stringContaining('Type=forking'),
+    expect.stringContaining('remove restart, ports and healthcheck'),
+  ])
+})

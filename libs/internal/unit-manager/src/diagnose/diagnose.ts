@@ -289,7 +289,9 @@ function endReason(subject: Subject): UnitFailureReason | undefined {
   }
   if (unitTypeOf(name) !== 'service' || typeOfService(lines) === 'oneshot') return undefined
   const { program, line } = commandOf(subject, exit)
-  const hint = 'if it daemonizes, tell it to stay in the foreground, or use Type=forking'
+  const hint = subject.text.includes('\nLabel=com.docker.compose.service=')
+    ? 'let its command stay in the foreground; if it is meant to end, remove restart, ports and healthcheck from the service'
+    : 'if it daemonizes, tell it to stay in the foreground, or use Type=forking'
   const how = exit?.kind === 'exited' ? `, with ${exit.status === 0 ? 'success' : `status ${exit.status}`}` : ''
   return reason('ended', `${program} ended by itself${how}`, line, hint)
 }
