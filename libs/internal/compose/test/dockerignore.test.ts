@@ -9,8 +9,8 @@ const files = [
   'README.md',
   'a b',
   'a[1]',
-  'docs/a.md',
-  'docs/deep/b.md',
+  'man/a.md',
+  'man/deep/b.md',
   'main.go',
   'src/lib/temp/x',
   'src/lib/y.go',
@@ -35,15 +35,15 @@ it.each<[string, string, { drops?: string[]; keeps?: string[] }]>([
   ['blank lines and spaces around a pattern', '\n  main.go  \n\t\n', { drops: ['main.go'] }],
   ['CR LF and a byte order mark', '﻿main.go\r\ntemp1\r\n', { drops: ['main.go', 'temp1'] }],
   ['a space in a name', 'a b', { drops: ['a b'] }],
-  ['a directory', 'docs', { drops: ['docs/a.md', 'docs/deep/b.md'] }],
+  ['a directory', 'man', { drops: ['man/a.md', 'man/deep/b.md'] }],
   [
     'slashes at both ends',
-    '/docs/deep/\nvar/\n/main.go',
-    { drops: ['docs/deep/b.md', 'main.go', 'var/customers.sqlite'] },
+    '/man/deep/\nvar/\n/main.go',
+    { drops: ['man/deep/b.md', 'main.go', 'var/customers.sqlite'] },
   ],
   ['a slash after a file', 'main.go/', { drops: ['main.go'] }],
   ['a name only at the top', 'y.go\na.md', { drops: [] }],
-  ['. and ..', './docs/../src//lib/./temp\n/../main.go', { drops: ['main.go', 'src/lib/temp/x'] }],
+  ['. and ..', './man/../src//lib/./temp\n/../main.go', { drops: ['main.go', 'src/lib/temp/x'] }],
   ['a path above the context', '../main.go', { drops: [] }],
   ['the pattern .', '.', { drops: [] }],
   ['the pattern /', '/', { drops: [] }],
@@ -59,19 +59,19 @@ it.each<[string, string, { drops?: string[]; keeps?: string[] }]>([
   ['an escape', 'a\\[1\\]\n\\!b\n\\#a', { drops: ['#a', '!b', 'a[1]'] }],
   ['** as directories', '**/*.go', { drops: ['main.go', 'src/lib/y.go'] }],
   ['** before a name', '**/temp\n**/main.go', { drops: ['main.go', 'src/lib/temp/x'] }],
-  ['** in the middle', 'docs/**/*.md', { drops: ['docs/a.md', 'docs/deep/b.md'] }],
+  ['** in the middle', 'man/**/*.md', { drops: ['man/a.md', 'man/deep/b.md'] }],
   ['** at the end', 'src/**', { drops: ['src/lib/temp/x', 'src/lib/y.go', 'src/tempo.txt'] }],
   ['** after a prefix', 'te**', { drops: ['temp1', 'temp22'] }],
   ['** alone', '**', { keeps: [] }],
   ['** before a suffix', '**.sqlite', { drops: ['top.sqlite', 'var/customers.sqlite'] }],
   ['** before a pattern', '**.sql?te\n**y*.go', { drops: ['src/lib/y.go'] }],
-  ['** inside a name', 'src**y.go\ndocs/**.md', { drops: ['src/lib/y.go'] }],
-  ['***', '***.md', { drops: ['README-secret.md', 'README.md', 'docs/a.md', 'docs/deep/b.md'] }],
+  ['** inside a name', 'src**y.go\nman/**.md', { drops: ['src/lib/y.go'] }],
+  ['***', '***.md', { drops: ['README-secret.md', 'README.md', 'man/a.md', 'man/deep/b.md'] }],
   ['an exception', '*.md\n!README.md', { drops: ['README-secret.md'] }],
   ['the last match: an exclusion', '*.md\n!README*.md\nREADME-secret.md', { drops: ['README-secret.md'] }],
   ['the last match: an exception', '*.md\nREADME-secret.md\n!README*.md', { drops: [] }],
   ['a space after !', '*.md\n! README.md', { drops: ['README-secret.md'] }],
-  ['an exception inside a directory', 'docs\n!docs/deep/b.md', { drops: ['docs/a.md'] }],
+  ['an exception inside a directory', 'man\n!man/deep/b.md', { drops: ['man/a.md'] }],
   ['an exception with a slash', '*\n!/src/lib', { keeps: ['src/lib/temp/x', 'src/lib/y.go'] }],
   ['an exclusion inside an exception', '*\n!src\nsrc/lib/temp', { keeps: ['src/lib/y.go', 'src/tempo.txt'] }],
 ])(
@@ -88,7 +88,7 @@ it.each([
   ['an empty class', 'a[]'],
   ['a backslash at the end', 'a\\'],
 ])('%s is refused, as by Docker', (_, text) =>
-  expect(build({ '.dockerignore': `docs\n${text}` }).errors).toEqual([expect.stringMatching(/^\.dockerignore:2: /)]),
+  expect(build({ '.dockerignore': `man\n${text}` }).errors).toEqual([expect.stringMatching(/^\.dockerignore:2: /)]),
 )
 
 it("the Dockerfile's own patterns take precedence", () => {
@@ -109,3 +109,8 @@ it('patterns that cannot be read are not taken for none', () =>
   expect(build({ '.dockerignore': '*' }, { entries: { '.dockerignore': { sizeBytes: 2e6 } } }).errors).toEqual([
     expect.stringContaining('.dockerignore cannot be read'),
   ]))
+
+it('an excluded file does not travel by way of a link', () => {
+  const { conversion } = build({ '.dockerignore': 'var' }, { entries: { temp1: { realPath: 'var/customers.sqlite' } } })
+  expect(conversion?.shipped.filter((path) => path.startsWith('temp'))).toEqual(['temp22'])
+})

@@ -402,3 +402,8 @@ describe('a small project that expands to more than 4 MiB is refused', () => {
     expect(convert(yaml, files).errors).toEqual([expect.stringContaining('more than 4 MiB')]),
   )
 })
+
+it('aliases cannot make more than 500 services', () => {
+  const yaml = `x-a: &a {image: a}\nservices: {${Array.from({ length: 501 }, (_, at) => `s${at}: *a`)}}`
+  expect(convert(yaml).errors).toEqual([expect.stringContaining('more than 500 services')])
+})

@@ -46,6 +46,7 @@ export type Context = {
   readonly shipped: Set<string>
   readonly newStorage: Map<string, NewStorage>
   readonly publishedPorts: PublishedPort[]
+  readonly boundPaths: { readonly all: readonly string[]; readonly writable: readonly string[] }
   /** Whether git ignores a path of the project. */
   readonly isGitIgnored: (path: string) => boolean
   readonly unpullable: readonly string[]

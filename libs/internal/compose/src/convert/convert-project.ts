@@ -9,6 +9,7 @@ import type { Context, GeneratedFile, NewStorage, PublishedPort } from './contex
 import { planStartOrder } from './dependencies.ts'
 import { checkRenamedDirectory, readDeployed } from './deployed.ts'
 import { createGitignore, type IgnoreFile } from './gitignore.ts'
+import { findBoundPaths } from './mounts.ts'
 
 /** The options of `convertProject`. */
 export type ConvertOptions = {
@@ -62,6 +63,7 @@ export function convertProject(
     shipped: new Set(),
     newStorage: new Map(),
     publishedPorts: [],
+    boundPaths: findBoundPaths(project),
     isGitIgnored: createGitignore(project.directory, outerIgnoreFiles),
     unpullable,
     buildable: new Set(),

@@ -3,6 +3,7 @@
 import { isPathWithin } from '@cluster/prelude'
 import { canHoldData, escapeExpansions } from '@cluster/unit-file/internal'
 import { joinPath, readBytes, resolvePath } from '../directory.ts'
+import type { Project } from '../load/load-project.ts'
 import type { Mount } from '../load/mounts.ts'
 import type { FileDefinition, Service } from '../load/schema.ts'
 import type { Place } from '../problem.ts'
@@ -173,7 +174,7 @@ function writeProjectBind(context: Context, target: Target, mount: Mount, path: 
     context.newStorage.set(`./${path}`, { kind: 'path', name: `./${path}`, at, isEmpty })
   }
   const onMachine = 'put it on a machine, write its absolute path here, and name that machine with MachineID in x-fleet'
-  const named = findBoundPaths(context).map((each) => each.path)
+  const named = context.boundPaths.all
   const { hidden, unnamed } = isReadOnly
     ? ship(context, path, {
         at,
@@ -200,21 +201,22 @@ function writeProjectBind(context: Context, target: Target, mount: Mount, path: 
   return !isReadOnly
 }
 
-/** The paths of the project that its services mount. */
-const findBoundPaths = ({ project }: Context) =>
-  [...project.services.values()]
-    .flatMap(({ volumes = [] }) => volumes.filter(({ type }) => type === 'bind'))
-    .flatMap(({ source, isReadOnly }) => {
-      const resolved = resolvePath(source)
-      return resolved.kind === 'project' ? { path: resolved.path, isReadOnly } : []
-    })
+/** The paths of the project that its services mount, and those that one of them writes to. */
+export function findBoundPaths({ services }: Project): Context['boundPaths'] {
+  const binds = [...services.values()].flatMap(({ volumes = [] }) => volumes.filter(({ type }) => type === 'bind'))
+  const pathsOf = (mounts: readonly Mount[]): readonly string[] => [
+    ...new Set(
+      mounts.map(({ source }) => resolvePath(source)).flatMap((each) => (each.kind === 'project' ? each.path : [])),
+    ),
+  ]
+  return { all: pathsOf(binds), writable: pathsOf(binds.filter(({ isReadOnly }) => !isReadOnly)) }
+}
 
 /** The paths below a read-only mount that a service writes to. The revision's copy would never show what it writes. */
-const findDataBelow = (context: Context, directory: string): readonly string[] =>
-  findBoundPaths(context)
-    .flatMap(({ path, isReadOnly }) => (isReadOnly ? [] : path))
+const findDataBelow = ({ project, boundPaths }: Context, directory: string): readonly string[] =>
+  boundPaths.writable
     .filter((path) => path !== directory && isPathWithin(path, directory || '.'))
-    .filter((path) => context.project.directory.get(path)?.kind !== 'file' || !context.project.inputs.has(path))
+    .filter((path) => project.directory.get(path)?.kind !== 'file' || !project.inputs.has(path))
 
 /** Quadlet resolves a relative path from the directory of its file. */
 const relativeToUnit = ({ prefix }: Context, path: string): string =>

@@ -82,6 +82,14 @@ export function ship(
   for (const path of open) {
     const entry = project.directory.get(path)
     const verdict = (path !== start && verdictOf?.(path)) || 'included'
+    // Docker sends a link without its target, so an excluded file must not travel under the name of a link.
+    const target = entry?.kind === 'file' ? entry.realPath : undefined
+    if (
+      target !== undefined &&
+      isPathWithin(target, start || '.') &&
+      (verdictOf?.(target) ?? 'included') !== 'included'
+    )
+      continue
     if (entry === undefined || verdict === 'excluded' || (verdict === 'searched' && entry.kind !== 'directory'))
       continue
     if (entry.kind === 'file' && isWithheld(context, path, entry)) {

@@ -64,6 +64,9 @@ type Loader = ReadContext & {
   readonly read: (path: string, at: Place) => string | undefined
 }
 
+/** The conversion compares each service with all others, and an alias makes one in a few bytes. */
+const servicesMax = 500
+
 /** Reads `.env` and the Compose files, and finds the project's name in them. */
 function readFiles(options: LoadOptions) {
   const { directory, file, overrides = [] } = options
@@ -128,6 +131,8 @@ export function loadProject(options: LoadOptions): Result<Project, readonly Comp
   if (others !== undefined) problems.warn(others.at, 'COMPOSE_FILE is ignored', 'name each file with -f')
   const { networks, volumes, secrets, configs } = (root && topLevel(root, loader)) ?? {}
   const services = readServices(childOf(root, 'services'), loader)
+  if (services.size > servicesMax)
+    problems.error(top, `the project has more than ${servicesMax} services`, 'split it into several projects')
   for (const service of services.values()) countUses(service, root, loader)
   if (services.size === 0 && !problems.hasErrors())
     problems.error(
