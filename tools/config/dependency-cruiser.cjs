@@ -126,12 +126,12 @@ module.exports = {
     },
     {
       name: 'pure-has-few-dependencies',
-      comment: 'pure libraries use ts-pattern, sorted-btree, @noble/hashes, yaml, ignore, valibot and each other',
+      comment: 'pure libraries use ts-pattern, sorted-btree, @noble/hashes, yaml, valibot and each other',
       severity: 'error',
       from: { path: sources('pure', 'prelude'), pathNot: tests },
       to: {
         path: '(^|/)node_modules/',
-        pathNot: npm('ts-pattern', 'sorted-btree', '@noble/hashes', 'yaml', 'ignore', 'valibot'),
+        pathNot: npm('ts-pattern', 'sorted-btree', '@noble/hashes', 'yaml', 'valibot'),
       },
     },
     {

@@ -171,8 +171,10 @@ export {
   isResourceUnit,
   unitsNamedBy,
 } from './quadlet/folder-unit.ts'
+export type { IgnoreFile } from './quadlet/gitignore.ts'
 export { impliedSettingLines, needsApply } from './quadlet/implied-settings.ts'
 export { findLoadOnlyUnits } from './quadlet/load-only.ts'
+export { createPrivacyRule, describeUnnamed, isToolFile, type PrivacyRule } from './quadlet/private-paths.ts'
 export { isError, type QuadletErrorKind, type QuadletWarningKind } from './quadlet/problem.ts'
 export { isHostVariable } from './quadlet/secrets.ts'
 export { holdsPrivateKey, shippedOwner } from './quadlet/shipping-rules.ts'

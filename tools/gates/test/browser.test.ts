@@ -23,9 +23,7 @@ const expected = {
 }
 
 it.each(browserLibraries)('%s is bundled for a browser, and names nothing of Node’s', async (name) => {
-  // The package `ignore` reads the platform, after a test that a browser fails.
-  const guarded = /typeof process ?(?:< ?"u"|!== ?"undefined") ?&& ?process\.platform/g
-  const script = (await bundleForBrowser(`export * from '${name}'`)).replace(guarded, '')
+  const script = await bundleForBrowser(`export * from '${name}'`)
   expect(script.match(/(?<![\w$.'"`])(Buffer|process|__dirname)\.\w+|(?<![\w$.])require\(/)?.[0]).toBeUndefined()
 })
 

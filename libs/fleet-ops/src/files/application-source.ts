@@ -1,5 +1,5 @@
 /** What an application is built from, and the result. */
-import type { IgnoreFile, NewStorage, PublishedPort, TextFile } from '@cluster/compose'
+import type { NewStorage, PublishedPort, TextFile } from '@cluster/compose'
 import type { BuiltRevision, RevisionSource, SourceTree } from '@cluster/rollout'
 
 export type ApplicationSource = Omit<RevisionSource, 'name' | 'unitFiles'> & {
@@ -10,8 +10,6 @@ export type ApplicationSource = Omit<RevisionSource, 'name' | 'unitFiles'> & {
   readonly envFile?: TextFile | undefined
   /** The Compose files that are merged after the first: those of `-f`, then those of overlays. */
   readonly overrides?: readonly TextFile[] | undefined
-  /** The files with git's patterns above the directory. */
-  readonly outerIgnoreFiles?: readonly IgnoreFile[] | undefined
   /** Images that cannot be pulled. A Compose service that has `build` too is then built. */
   readonly unpullable?: readonly string[] | undefined
   /** The Quadlet files of a Compose project are at the top of `files`, where they are placed like any others. */

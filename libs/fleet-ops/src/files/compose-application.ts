@@ -21,18 +21,7 @@ export function buildComposeApplication(
   file: string,
   source: ApplicationSource,
 ): Result<BuiltApplication, readonly SourceProblem[]> {
-  const {
-    files: directory,
-    directoryName,
-    name,
-    envFile,
-    overrides,
-    isConverted,
-    only,
-    outerIgnoreFiles,
-    unpullable,
-    ...facts
-  } = source
+  const { files: directory, directoryName, name, envFile, overrides, isConverted, only, unpullable, ...facts } = source
   const project = loadProject({
     directory,
     directoryName,
@@ -46,7 +35,6 @@ export function buildComposeApplication(
   const converted = convertProject(project.value, {
     subdirectory: isConverted ? undefined : composeSubdirectory,
     cluster: facts.cluster,
-    outerIgnoreFiles,
     unpullable,
   })
   if (!converted.ok) return converted

@@ -13,5 +13,5 @@ export function layerTrees(base: SourceTree, overlay: SourceTree): SourceTree {
     const isRemoved = (name: string): boolean => overlay.get(path === '' ? name : `${path}/${name}`)?.kind === 'masked'
     return { ...below, names: names.filter((name) => !(below.names.includes(name) && isRemoved(name))) }
   }
-  return { get }
+  return { ...base, get }
 }

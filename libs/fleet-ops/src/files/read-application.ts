@@ -1,6 +1,6 @@
 /** Reads a directory, or a single file, as an application. `apply`, `start`, `diff`, `what-if` and `lint` all do it here. */
 
-import type { IgnoreFile, TextFile } from '@cluster/compose'
+import type { TextFile } from '@cluster/compose'
 import { err, isPathWithin, ok, type Result } from '@cluster/prelude'
 import {
   errorAt,
@@ -22,10 +22,7 @@ import type { LocalDirectory, UnitFileReader } from './read-unit-files.ts'
 import type { LineLocator } from './unit-argument.ts'
 
 /** The options of `readApplication`. Spread `readRevisionFacts` into them, to build for a cluster. */
-export type ReadApplicationOptions = Omit<
-  ApplicationSource,
-  'files' | 'only' | 'directoryName' | 'overrides' | 'outerIgnoreFiles'
-> & {
+export type ReadApplicationOptions = Omit<ApplicationSource, 'files' | 'only' | 'directoryName' | 'overrides'> & {
   /** The paths of Compose files that are merged after the named one, in this order. */
   readonly composeFiles?: readonly string[] | undefined
   /** The paths of directories whose files replace those of the application; a later one takes precedence. */
@@ -81,13 +78,11 @@ export async function readApplication(
     return err([errorAt({ path: nested.prefix, line: 1 }, message, 'move it beside that directory')])
   }
 
-  const outerIgnoreFiles = await readOuterIgnoreFiles(files, base)
   const built = await buildApplication({
     ...source,
     files: tree,
     only,
     overrides,
-    outerIgnoreFiles,
     directoryName: base.name,
   })
   const typed = (file: string): string => {
@@ -132,22 +127,6 @@ const textBytesMax = 1024 * 1024
 function textOf(entry: SourceEntry | undefined): string | undefined {
   const content = entry?.kind === 'file' && entry.sizeBytes <= textBytesMax ? entry.read() : undefined
   return content?.ok ? new TextDecoder().decode(content.value) : undefined
-}
-
-/** The patterns of the git repository that the directory is in, from its top to the directory's parent. */
-async function readOuterIgnoreFiles(
-  files: Pick<UnitFileReader, 'openDirectory'>,
-  { realPath = '', tree: own }: LocalDirectory,
-): Promise<readonly IgnoreFile[]> {
-  const names = own.get('.git') === undefined ? realPath.split('/').slice(1) : []
-  const found: IgnoreFile[] = []
-  for (let depth = names.length - 1; depth >= 0; depth--) {
-    const tree = (await files.openDirectory(`/${names.slice(0, depth).join('/')}`))?.tree
-    const texts = ['.git/info/exclude', '.gitignore'].flatMap((path) => textOf(tree?.get(path)) ?? [])
-    found.unshift({ pathToProject: names.slice(depth).join('/'), text: texts.join('\n') })
-    if (tree?.get('.git') !== undefined) return found
-  }
-  return []
 }
 
 const notFound = (path: string, what: string): SourceProblem =>

@@ -3,15 +3,18 @@
 import {
   attributesOf,
   expandUnitPath,
+  type FoundEntry,
   readShareable,
   type SourceProblem,
   type SourceTree,
   walkShippedPath,
+  warnOfUnnamed,
 } from '@cluster/rollout'
 import {
   buildClusterUnits,
   type ClusterUnits,
   checkGeneratedUnits,
+  createPrivacyRule,
   describeUnit,
   type LocalFile,
   localPathsOf,
@@ -49,7 +52,12 @@ export function buildForSubmission(
     ),
   )
   const draft = { ...translated, beside: [...new Set(beside)].sort() }
-  const { units, problems } = buildClusterUnits(draft, readShippedFiles(tree, draft), cluster)
+  const isPrivate = createPrivacyRule(tree)
+  const shipped = draft.beside.map((named) => walkShippedPath(tree, named, isPrivate))
+  const entries = shipped.flatMap((each) => each.entries)
+  const unnamed = shipped.flatMap((each) => each.unnamed)
+  const { units, problems } = buildClusterUnits(draft, readShippedFiles(tree, draft, entries), cluster)
+  const leftOut = warnOfUnnamed({ path: draft.services[0]?.path ?? '', line: 1 }, unnamed, draft.beside)
   // The `Environment=` lines of a private Quadlet file may hold passwords.
   const exposed = draft.services.flatMap(({ path }): readonly SourceProblem[] => {
     const entry = tree.get(path)
@@ -57,11 +65,11 @@ export function buildForSubmission(
     if (content === undefined || content.ok) return []
     return [{ severity: 'error', path, line: 1, message: content.error.why, remedy: content.error.remedy }]
   })
-  return { units, problems: [...problems, ...exposed, ...checkGeneratedUnits(units, draft.set.files)] }
+  return { units, problems: [...problems, ...exposed, ...leftOut, ...checkGeneratedUnits(units, draft.set.files)] }
 }
 
 /** Reads the files, and recursively the directories, that the services name by relative path, such as env files. */
-function readShippedFiles(tree: SourceTree, { set, services, beside }: TranslatedQuadletSet) {
+function readShippedFiles(tree: SourceTree, { set, services }: TranslatedQuadletSet, entries: readonly FoundEntry[]) {
   const sources = new Set(set.files.map(({ path }) => path).filter((path) => quadletSuffix.test(path)))
   const options = services.flatMap(({ text }) => readOptionsOrEmpty(text))
   const data = services
@@ -70,7 +78,7 @@ function readShippedFiles(tree: SourceTree, { set, services, beside }: Translate
   const isWritable = (path: string): boolean => data.some((mount) => `${placeOf(set)}/${path}/`.startsWith(mount))
   const found = new Map<string, LocalFile>()
   let sizeBytes = 0
-  for (const { path, entry } of beside.flatMap((named) => walkShippedPath(tree, named))) {
+  for (const { path, entry } of entries) {
     if (found.has(path) || sources.has(path)) continue
     sizeBytes += entry.kind === 'file' ? entry.sizeBytes : 0
     if (sizeBytes > shippedBytesMax || found.size >= shippedCountMax) return found.set(path, tooMuch)

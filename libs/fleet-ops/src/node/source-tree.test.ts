@@ -52,6 +52,16 @@ it('reads bytes, modes and links within the directory, and names the application
   })
 })
 
+it.each([
+  ['a repository', '.git', ['conf/a', 'web@.service']],
+  ['no repository', 'other', ['conf/a', 'conf/dump.sql', 'web@.service']],
+])('reads the .gitignore of a directory above only in a repository: %s', async (_, name, paths) => {
+  mkdirSync(join(top, name))
+  writeFileSync(join(top, '.gitignore'), '/shop/conf/*.sql')
+  for (const path of ['conf/a', 'conf/dump.sql']) write(path, path)
+  expect(await read(at(''))).toMatchObject({ value: { revision: { sources: paths.map((path) => ({ path })) } } })
+})
+
 it('names the application of a single file after the file, and ignores its neighbours', async () => {
   symlinkSync('/etc', at('other'))
   write('other.service', 'broken')

@@ -1,6 +1,7 @@
 /** The project's directory, and the paths that a Compose file names in it. */
 
 import { listDirectories, ok, type Result } from '@cluster/prelude'
+import type { IgnoreFile } from '@cluster/unit-file/internal'
 
 /** Why an entry cannot be used, and what to do. */
 type Refusal = { readonly why: string; readonly remedy: string }
@@ -26,6 +27,8 @@ export type DirectoryEntry =
 export type ProjectDirectory = {
   /** Returns `undefined` if nothing has this path. */
   readonly get: (path: string) => DirectoryEntry | undefined
+  /** Reads the files with git's patterns above the directory, from the top of its repository down. */
+  readonly outerIgnoreFiles?: (() => readonly IgnoreFile[]) | undefined
 }
 
 /** A directory in memory, from the texts of its files by path. */

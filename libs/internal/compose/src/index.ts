@@ -6,7 +6,6 @@
 
 export type { GeneratedFile, NewStorage, PublishedPort } from './convert/context.ts'
 export { type Conversion, type ConvertOptions, convertProject } from './convert/convert-project.ts'
-export type { IgnoreFile } from './convert/gitignore.ts'
 export { createProjectDirectory, type DirectoryEntry, type ProjectDirectory } from './directory.ts'
 export { type LoadOptions, loadProject, type Project, readProjectName, type TextFile } from './load/load-project.ts'
 export type { Network, Service, Volume } from './load/schema.ts'

@@ -9,10 +9,12 @@ import {
   type DirectoryEntry,
   type LoadOptions,
   loadProject,
+  type ProjectDirectory,
 } from '../src/index.ts'
 
 type Options = Partial<LoadOptions> & {
   readonly cluster?: ClusterUnits
+  readonly outerIgnoreFiles?: ProjectDirectory['outerIgnoreFiles']
   /** Changes to the entries of some files, such as their size. */
   readonly entries?: Readonly<Record<string, object>>
 }
@@ -27,7 +29,12 @@ export function convert(yaml: string | object, files: Readonly<Record<string, st
     const entry = base.get(path)
     return entry && { ...entry, ...options.entries?.[path] }
   }
-  const project = loadProject({ directory: { get }, directoryName: 'shop', file: 'compose.yaml', ...options })
+  const project = loadProject({
+    directory: { get, outerIgnoreFiles: options.outerIgnoreFiles },
+    directoryName: 'shop',
+    file: 'compose.yaml',
+    ...options,
+  })
   const converted = project.ok ? convertProject(project.value, options) : project
   const conversion = converted.ok ? converted.value : undefined
   const problems = converted.ok ? converted.value.warnings : converted.error

@@ -83,7 +83,7 @@ it.each([
   ['deploy/shop/app/*.js', ['Dockerfile', 'local.json', 'schema.sql']],
   ['deploy/', publicFiles],
 ])('the pattern %s of the repository above the project leaves %j', (text, files) =>
-  expect(shippedBy('build: .', {}, { outerIgnoreFiles: [{ pathToProject: 'deploy/shop', text }] }).files).toEqual(
+  expect(shippedBy('build: .', {}, { outerIgnoreFiles: () => [{ pathBelow: 'deploy/shop', text }] }).files).toEqual(
     files,
   ),
 )

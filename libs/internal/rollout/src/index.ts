@@ -24,18 +24,20 @@ export { readShareable } from './build/blob-collector.ts'
 export { type BuiltRevision, buildRevision, type RevisionSource } from './build/build-revision.ts'
 export { warnOfDockerResolver } from './build/docker-resolver.ts'
 export { encodeRevision, sha256Hex } from './build/encoding.ts'
-export { attributesOf, walkShippedPath } from './build/file-sets.ts'
+export { attributesOf } from './build/file-sets.ts'
 export { digestChunks, type LargeFile, streamOfContent } from './build/large-file.ts'
 export { isResolvedByApply } from './build/lint-units.ts'
 export { blobPathOf, imageDirectoryOf, type OciDescriptor, ociConfigSchema, readOciLayout } from './build/oci-layout.ts'
 export { errorAt, type SourceProblem, warningAt } from './build/problem.ts'
 export { findHiddenUnitDirectory, readUnitSources } from './build/read-units.ts'
+export { walkShippedPath, warnOfUnnamed } from './build/shipped-paths.ts'
 export {
   createSourceTree,
   type FileContent,
   type FileDigest,
   type FileRefusal,
   type FileStream,
+  type FoundEntry,
   type SourceEntry,
   type SourceTree,
   walkTree,

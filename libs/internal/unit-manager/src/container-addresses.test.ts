@@ -21,9 +21,15 @@ it.each([
   `${run.replace('=', '=+')} --network back nginx`,
 ])('%j asks for its addresses at §, and its own text comes back', (line) => {
   const text = `[Service]\n${line.replaceAll('§', '')}\n`
-  const local = withStableAddresses('web.service', text)
+  const local = withStableAddresses(text)
   expect(local.split('\n')[1]?.replace(/\$\{FLEET_ADDRESS_\d\}/g, '§')).toBe(line)
   expect(Buffer.from(stripLocalUnitEdits(Buffer.from(local))).toString()).toBe(text)
+})
+
+it('keeps the record of a network when the container joins another one before it', () => {
+  const recordsOf = (networks: string) =>
+    withStableAddresses(`[Service]\n${run} ${networks} nginx\n`).match(/^EnvironmentFile=.*/gm)
+  expect(recordsOf('--network back --network front')?.[1]).toBe(recordsOf('--network front')?.[0])
 })
 
 describe('the next start', () => {
@@ -47,7 +53,7 @@ describe('the next start', () => {
       esac`,
     )
     const text = `[Service]\n${run.replace('/usr/bin', directory)} --network ${network} nginx\n`
-    const options = readServiceOptions(withStableAddresses('web.service', text, directory))
+    const options = readServiceOptions(withStableAddresses(text, directory))
     const commandOf = (key: string, variables = new Map<string, string>()) =>
       parseExecLine(options.find(({ name }) => name === key)?.value ?? '', ok).commands.flatMap((command) =>
         expandCommandArguments(command, variables),

@@ -16,7 +16,6 @@ import {
   addressHeading,
   addressVariable,
   appendedBlockMarker,
-  labelOf,
   silentShellCommand,
   startCommands,
 } from './container-cleanup.ts'
@@ -33,7 +32,7 @@ const addressFormat =
   '{{range $name, $it := .NetworkSettings.Networks}}{{println $name $it.IPAddress $it.MacAddress $it.GlobalIPv6Address}}{{end}}'
 
 /** Adds a variable to each `--network` of the unit's container, and the commands that set it. Other units stay unchanged. */
-export function withStableAddresses(unit: string, text: string, directory = recordDirectory): string {
+export function withStableAddresses(text: string, directory = recordDirectory): string {
   if (!text.includes('podman') || text.includes(addressVariable)) return text
   const [own = '', ...blocks] = text.split(appendedBlockMarker)
   const settings: string[] = []
@@ -48,7 +47,8 @@ export function withStableAddresses(unit: string, text: string, directory = reco
       const [, network, options = ''] = namedNetwork.exec(value) ?? []
       if (network === undefined || !run.options.some((word) => word.endsWith(value))) return value
       const variable = `${addressVariable}${++count}`
-      const record = `${directory}/${labelOf(unit)}.${count}`
+      // Neighbours know the container's name, so neither the unit's name nor the order of its networks may count.
+      const record = `${directory}/${container}@${network}`
       const args = `sh ${network} ${container} ${record} '${escapeVariables(addressFormat)}'`
       const request = requestScript(programs, variable, options, run)
       settings.push(

@@ -98,7 +98,7 @@ export const containerStopScript = (client: string, label: string): string =>
 const stopScript = (client: string): string =>
   `hurry() { for try in 1 2 3 4 5; do ${client} kill $ids && break; sleep 0.2; done; }; trap hurry TERM; [ -z "$ids" ] || { ${client} stop $ids & wait $!; }`
 
-export const labelOf = (unit: string): string => unit.replaceAll('\\', '_')
+const labelOf = (unit: string): string => unit.replaceAll('\\', '_')
 
 const hasRestartPolicy = (run: ContainerRunCommand): boolean =>
   (containerRunOptionValue(run, 'restart') ?? 'no') !== 'no'

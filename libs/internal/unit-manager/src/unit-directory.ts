@@ -137,7 +137,7 @@ export async function openUnitDirectory(path: string, log: Logger) {
     const file = pathOf(name)
     let local = withContainerCleanup(name, text)
     if (unitTypeOf(name) === 'service') {
-      local = withStableAddresses(name, local)
+      local = withStableAddresses(local)
       // Without systemd-resolved, containers get the name server from the machine's resolv.conf.
       if (existsSync('/run/systemd/resolve')) local = withContainerDns(local)
       const settings = readFleetSettings(name, readOptionsOrEmpty(text))

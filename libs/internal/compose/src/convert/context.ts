@@ -1,4 +1,5 @@
 /** What the steps of a conversion share: the project, and the files, secrets and paths that they collect. */
+import type { PrivacyRule } from '@cluster/unit-file/internal'
 import type { Project } from '../load/load-project.ts'
 import type { Service } from '../load/schema.ts'
 import type { Place, Problems } from '../problem.ts'
@@ -47,8 +48,7 @@ export type Context = {
   readonly newStorage: Map<string, NewStorage>
   readonly publishedPorts: PublishedPort[]
   readonly boundPaths: { readonly all: readonly string[]; readonly writable: readonly string[] }
-  /** Whether git ignores a path of the project. */
-  readonly isGitIgnored: (path: string) => boolean
+  readonly isPrivate: PrivacyRule
   readonly unpullable: readonly string[]
   readonly buildable: Set<string>
 }

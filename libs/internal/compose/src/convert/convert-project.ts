@@ -1,6 +1,6 @@
 /** Converts a loaded project to Quadlet files and the values of secrets. docs/coming-from/compose.md has the table of keys. */
 import type { Result } from '@cluster/prelude'
-import type { ClusterUnits } from '@cluster/unit-file/internal'
+import { type ClusterUnits, createPrivacyRule } from '@cluster/unit-file/internal'
 import { resolvePath } from '../directory.ts'
 import type { Project } from '../load/load-project.ts'
 import { type ComposeProblem, createProblems } from '../problem.ts'
@@ -8,7 +8,6 @@ import { writeContainer } from './container.ts'
 import type { Context, GeneratedFile, NewStorage, PublishedPort } from './context.ts'
 import { planStartOrder } from './dependencies.ts'
 import { checkRenamedDirectory, readDeployed } from './deployed.ts'
-import { createGitignore, type IgnoreFile } from './gitignore.ts'
 import { findBoundPaths } from './mounts.ts'
 
 /** The options of `convertProject`. */
@@ -17,8 +16,6 @@ export type ConvertOptions = {
   readonly subdirectory?: string | undefined
   /** The cluster's units. With them, a project joins the networks of others, and a rename that loses data is refused. */
   readonly cluster?: ClusterUnits | undefined
-  /** The files with git's patterns above the project's directory, from the top of the repository down. */
-  readonly outerIgnoreFiles?: readonly IgnoreFile[] | undefined
   /** Those of `buildable` that cannot be pulled. They are built, as by Compose. */
   readonly unpullable?: readonly string[] | undefined
 }
@@ -46,7 +43,7 @@ export type Conversion = {
  */
 export function convertProject(
   project: Project,
-  { subdirectory, cluster = new Map(), outerIgnoreFiles = [], unpullable = [] }: ConvertOptions = {},
+  { subdirectory, cluster = new Map(), unpullable = [] }: ConvertOptions = {},
 ): Result<Conversion, readonly ComposeProblem[]> {
   const problems = createProblems(project.warnings)
   const secretPaths = [...project.secrets.values()].flatMap(({ file }) =>
@@ -64,7 +61,7 @@ export function convertProject(
     newStorage: new Map(),
     publishedPorts: [],
     boundPaths: findBoundPaths(project),
-    isGitIgnored: createGitignore(project.directory, outerIgnoreFiles),
+    isPrivate: createPrivacyRule(project.directory),
     unpullable,
     buildable: new Set(),
   }

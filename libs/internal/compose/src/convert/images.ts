@@ -1,5 +1,5 @@
 /** Converts a service's `image` and `build`. */
-import { filesPlaceholder, qualifyImage } from '@cluster/unit-file/internal'
+import { describeUnnamed, filesPlaceholder, qualifyImage } from '@cluster/unit-file/internal'
 import { joinPath, readBytes, resolvePath, textBytesMax } from '../directory.ts'
 import { interpolate } from '../load/interpolate.ts'
 import type { Service } from '../load/schema.ts'
@@ -11,7 +11,7 @@ import { findNamedExceptions, parseDockerignore } from './dockerignore.ts'
 import type { Target } from './mounts.ts'
 import { isPassword } from './passwords.ts'
 import { createQuadletWriter } from './quadlet-writer.ts'
-import { describeUnnamed, quoteFleetPath, ship } from './shipping.ts'
+import { quoteFleetPath, ship } from './shipping.ts'
 
 type Build = NonNullable<Service['build']>
 
@@ -170,7 +170,7 @@ function writeLocalContext(context: Context, { name, unit }: Target, build: Buil
     problems.warn(at, describeUnnamed(unnamed), remedy)
   }
   ship(context, path, rules)
-  for (const each of [root.path || '.', path, ...hidden]) unit.add('X-Fleet', 'File', quoteFleetPath(each), at)
+  for (const each of new Set([root.path || '.', path, ...hidden])) unit.add('X-Fleet', 'File', quoteFleetPath(each), at)
   unit.add('Build', 'SetWorkingDirectory', `${filesPlaceholder}/${root.path}`.replace(/\/$/, ''), source.at)
   unit.add('Build', 'File', `${filesPlaceholder}/${path}`, (dockerfile ?? source).at)
   qualifyBaseImages(context, { name, unit }, text, build)

@@ -1,7 +1,7 @@
 /** Converts a service's `volumes`, `secrets` and `configs`. */
 
 import { isPathWithin } from '@cluster/prelude'
-import { canHoldData, escapeExpansions } from '@cluster/unit-file/internal'
+import { canHoldData, describeUnnamed, escapeExpansions } from '@cluster/unit-file/internal'
 import { joinPath, readBytes, resolvePath } from '../directory.ts'
 import type { Project } from '../load/load-project.ts'
 import type { Mount } from '../load/mounts.ts'
@@ -11,7 +11,7 @@ import { derive, literal, type Value } from '../value.ts'
 import { addPlainFile, addSecret, type Context, resourceNameOf, secretBytesMax } from './context.ts'
 import { isPassword } from './passwords.ts'
 import { createQuadletWriter, type QuadletWriter } from './quadlet-writer.ts'
-import { describeUnnamed, isWithheld, privacyOf, quoteFleetPath, ship } from './shipping.ts'
+import { isWithheld, privacyOf, quoteFleetPath, ship } from './shipping.ts'
 
 /** A service that is being converted. */
 export type Target = { readonly name: string; readonly service: Service; readonly unit: QuadletWriter }

@@ -1,6 +1,6 @@
 /** Decides which files of the project's directory travel with the units. */
 import { isPathWithin } from '@cluster/prelude'
-import { escapeSpecifiers, fileNameOf, holdsPrivateKey } from '@cluster/unit-file/internal'
+import { escapeSpecifiers, fileNameOf, holdsPrivateKey, isToolFile } from '@cluster/unit-file/internal'
 import { type DirectoryEntry, joinPath, readBytes, textBytesMax } from '../directory.ts'
 import type { Place } from '../problem.ts'
 import type { Context } from './context.ts'
@@ -39,33 +39,10 @@ export function privacyOf(entry: DirectoryEntry): string | undefined {
 
 /** The result of `ship`. */
 export type Shipment = {
-  /** The hidden names at the top of the directory, which travel only if a unit names them. */
+  /** The hidden or private paths that the user has named. A unit must name them too, or they would stay behind. */
   readonly hidden: readonly string[]
   /** The paths that stay behind, because the user has not named them. */
   readonly unnamed: readonly string[]
-}
-
-/** Files of tools, whose absence no container notices. */
-const toolFile =
-  /^\.(?:git(?:ignore|keep|attributes|modules|hub|lab-ci\.yml)|keep|dockerignore|editorconfig|idea|vscode|DS_Store)$/
-
-/** Whether a path may be private, although the directory `start` travels: it is hidden, ignored by git, or a Compose file. */
-function needsNaming({ project, isGitIgnored }: Context, path: string, start: string): boolean {
-  const realPathOf = (each: string): string => {
-    const entry = project.directory.get(each)
-    return (entry && 'realPath' in entry ? entry.realPath : undefined) ?? each
-  }
-  // What lies in an ignored directory that the user has named is meant too.
-  const isPrivate = (each: string, parent: string): boolean =>
-    /^\.|^(?:docker-)?compose\b.*\.ya?ml$/.test(fileNameOf(each)) || (isGitIgnored(each) && !isGitIgnored(parent))
-  const parentOf = (each: string): string => each.replace(/\/?[^/]*$/, '')
-  const real = realPathOf(path)
-  if (real === joinPath(realPathOf(parentOf(path)), fileNameOf(path)))
-    return isPrivate(path, parentOf(path)) || isPrivate(real, parentOf(real))
-  // A link counts as each directory on the way to its target.
-  const top = realPathOf(start)
-  const steps = real.split('/').map((_, depth, names) => names.slice(0, depth + 1).join('/'))
-  return [path, ...steps.filter((each) => !isPathWithin(top, each))].some((each) => isPrivate(each, parentOf(each)))
 }
 
 /** Ships a path with all that is below it, and stops at the first entry that cannot travel. */
@@ -97,10 +74,11 @@ export function ship(
       if (!/^[^/]*\.ya?ml$/.test(path)) problems.warn(at, message, 'if a container needs it, mount that file by itself')
       continue
     }
-    if (path !== start && named !== 'all' && !named.includes(path) && needsNaming(context, path, start)) {
+    const isPrivate = path !== start && named !== 'all' && context.isPrivate(path, start)
+    if (isPrivate && !named.includes(path)) {
       const inside = named.filter((each) => isPathWithin(each, path))
       for (const each of inside) open.add(each)
-      if (inside.length === 0 && verdict === 'included' && !toolFile.test(fileNameOf(path))) unnamed.push(path)
+      if (inside.length === 0 && verdict === 'included' && !isToolFile(path)) unnamed.push(path)
       continue
     }
     totalBytes += entry.kind === 'file' ? entry.sizeBytes : 0
@@ -117,17 +95,12 @@ export function ship(
     if (entry.kind !== 'masked' && verdict === 'included') {
       shipped.add(path)
       if (start === '' && path.startsWith('.')) hidden.add(path.replace(/\/.*/s, ''))
+      else if (isPrivate) hidden.add(path)
     }
     for (const name of entry.kind === 'directory' ? entry.names.toSorted() : [])
       if (name !== '.git') open.add(joinPath(path, name))
   }
   return { hidden: [...hidden], unnamed }
-}
-
-/** Says which paths of a shipment have stayed behind, and why. */
-export function describeUnnamed(paths: readonly string[]): string {
-  const listed = `${paths.slice(0, 5).join(', ')}${paths.length > 5 ? ` and ${paths.length - 5} more` : ''}`
-  return `hidden files, Compose files and what git ignores are not copied, because every role and machine could read them: ${listed}`
 }
 
 /** Quotes a path for the keys of `[X-Fleet]` that take a list. */

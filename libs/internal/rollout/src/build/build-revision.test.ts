@@ -377,7 +377,7 @@ describe('placement', () => {
 
 describe('files', () => {
   const shop = {
-    'web.service': service('File=conf run.sh', 'ExecStartPre=${FLEET_FILES}/run.sh'),
+    'web.service': service('File=conf conf/.htaccess run.sh', 'ExecStartPre=${FLEET_FILES}/run.sh'),
     'db.service': service(),
     'run.sh': file('echo', { isExecutable: true }),
     'conf/.htaccess': 'a',
@@ -412,6 +412,49 @@ describe('files', () => {
     expect(build({ ...shop, ...more })).toEqual(build(shop))
     const whole = build({ 'a.service': service('File=.'), '.git/config': 'a', '.env': 'a' })
     expect(fileSetOf(whole, 'a.service').files.map(({ path }) => path)).toEqual(['a.service'])
+  })
+
+  describe('below a directory that travels', () => {
+    const names = [
+      '.htpasswd',
+      'dump.sql',
+      'compose.yaml',
+      'dist/a.js',
+      'empty/.gitkeep',
+      'node_modules/.bin/a',
+      'main.js',
+    ]
+    const files = {
+      '.gitignore': '*.sql\ndist\nnode_modules',
+      ...Object.fromEntries(names.map((name) => [`app/${name}`, name])),
+    }
+    const pathsOf = (built: BuiltRevision) =>
+      fileSetOf(built, 'a.service').files.map(({ path }) => path.slice('app/'.length))
+
+    it.each([
+      ['a.service', service('File=app')],
+      ['a.container', container('Volume=./app:/app:ro')],
+    ])('%s leaves out hidden files, Compose files and what git ignores, except packages', (path, text) => {
+      const built = build({ ...files, [path]: text })
+      expect(pathsOf(built)).toEqual(['empty', 'main.js', 'node_modules/.bin/a'])
+      expect(built.warnings.map(({ message }) => message)).toContainEqual(
+        expect.stringContaining(': app/.htpasswd, app/compose.yaml, app/dist, app/dump.sql'),
+      )
+    })
+
+    it('a path that File= names travels, and has no warning', () => {
+      const built = build({
+        ...files,
+        'a.service': service('File=app app/.htpasswd app/dist app/dump.sql app/compose.yaml'),
+      })
+      expect(pathsOf(built)).toEqual(expect.arrayContaining(['.htpasswd', 'dist/a.js']))
+      expect(built.warnings.filter(({ message }) => message.includes('not copied'))).toEqual([])
+    })
+
+    it('a writable directory is refused rather than copied in part', () =>
+      expect(errorsOf({ ...files, 'a.container': container('Volume=./app:/app') })).toEqual([
+        expect.stringContaining('app/.htpasswd'),
+      ]))
   })
 
   it('ships the read-only paths of a container, and keeps its writable ones in one place', () => {

@@ -6,6 +6,7 @@ import {
   applicationKey,
   type ClusterUnits,
   composeDataWord,
+  createPrivacyRule,
   describeUnit,
   findLoadOnlyUnits,
   findSourceLine,
@@ -111,6 +112,8 @@ function build(source: RevisionSource, { usesArchives }: { readonly usesArchives
   const withFiles = attachFiles(owned, {
     application: usableName,
     tree,
+    // The program that has generated the units has also chosen their files.
+    isPrivate: source.unitFiles === undefined ? createPrivacyRule(tree) : () => false,
     place: placeOf({ name: usableName }),
     collector,
     usesArchives,

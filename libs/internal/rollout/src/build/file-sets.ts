@@ -4,11 +4,13 @@ import { isPathWithin } from '@cluster/prelude'
 import {
   decodeBytes,
   describeUnit,
+  describeUnnamed,
   filesPlaceholder,
   findEnvironmentFiles,
   isQuadletFile,
   type LocalFile,
   localPathsOf,
+  type PrivacyRule,
   parseFleetName,
   readFleetSettings,
   readOptionsOrEmpty,
@@ -26,7 +28,8 @@ import { encodeFileSet } from './encoding.ts'
 import { type AttachedImages, attachImages } from './images.ts'
 import { errorAt, type LineFinder, type SourceLine, type SourceProblem, warningAt } from './problem.ts'
 import { checkEnvironmentFile } from './secrets.ts'
-import { type FoundEntry, type SourceEntry, type SourceTree, walkTree } from './source-tree.ts'
+import { type ShippedPath, walkShippedPath, warnOfUnnamed } from './shipped-paths.ts'
+import type { FoundEntry, SourceEntry, SourceTree } from './source-tree.ts'
 import { expandUnitPath, type ShippedInstances } from './unit-paths.ts'
 
 /** Stands for `${FLEET_FILES}` while Quadlet files are translated, so that it counts as an absolute path. */
@@ -39,6 +42,7 @@ export const replaceFilesPlaceholder = (text: string, directory: string): string
 type FileContext = {
   readonly application: string
   readonly tree: SourceTree
+  readonly isPrivate: PrivacyRule
   /** The directory on the machines at which the relative paths of Quadlet files start. It holds what is writable. */
   readonly place: string
   readonly collector: BlobCollector
@@ -86,6 +90,7 @@ function instancesOf({ name, options }: Draft, drafts: readonly Draft[]): Shippe
 
 /** Holds the script that seeds a unit's data. Hidden files at the top are not the user's, unless a unit names them. */
 const seedScriptPath = '.fleet-seed.sh'
+const partialSeedRemedy = 'put this directory on a machine, and mount it by its absolute path'
 const seedsRemedy = 'mount them with :ro, or put them into an image'
 
 function withFileSet(draft: Draft, isData: (path: string) => boolean, context: UnitContext): Draft {
@@ -100,6 +105,8 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: U
   const files = new Map(collected.map((file) => [file.path, file]))
   const paths = [...found.flatMap(({ entries }) => entries.map(({ path }) => path)), ...images.directories]
   if (problems.length === before) problems.push(...checkReferences(draft, text, shipped, paths, lineOf))
+  const all = [...found.map(({ path }) => path), ...images.directories]
+  problems.push(...found.flatMap(({ at, unnamed }) => warnOfUnnamed(at, unnamed, all)))
   problems.push(...checkPrograms(draft, context))
   problems.push(...shipped.flatMap((path) => checkIfEnvironmentFile(draft, path, context)))
   if (isQuadletFile(draft.path)) problems.push(...checkResolvers([draft.path, ...shipped, ...relative], context))
@@ -134,18 +141,12 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: U
   return withLines(withFirstCommands({ ...draft, options }, seeding), 'X-Fleet', [`FileSet=${fileSet}`])
 }
 
-const isUnshipped = (name: string, parent: string): boolean => name === '.git' || (parent === '' && name[0] === '.')
-
-/** The entries that travel with a relative path of a Quadlet file, in which `.` is the directory itself. */
-export const walkShippedPath = (tree: SourceTree, named: string): readonly FoundEntry[] =>
-  walkTree(tree, named === '.' ? '' : named, isUnshipped)
-
 /** The mode and owner of a file or directory. */
 export const attributesOf = (entry: SourceEntry | undefined) =>
   entry && 'attributes' in entry ? entry.attributes : undefined
 
 /** The files and empty directories at a path that a unit names, and the line that names it. */
-type Named = { readonly path: string; readonly entries: readonly FoundEntry[]; readonly at: SourceLine }
+type Named = ShippedPath & { readonly path: string; readonly at: SourceLine }
 
 function findNamed(draft: Draft, written: string, context: UnitContext): readonly Named[] {
   const at = context.lineOf(draft, lineNaming(partsOf(written).at(-1)))
@@ -159,9 +160,9 @@ function findNamed(draft: Draft, written: string, context: UnitContext): readonl
 
 const partsOf = (path: string): readonly string[] => path.split('/').filter((part) => part !== '' && part !== '.')
 
-function findPath(named: string, at: SourceLine, { tree, problems }: FileContext): Named {
+function findPath(named: string, at: SourceLine, { tree, isPrivate, problems }: FileContext): Named {
   const parts = partsOf(named)
-  const found = walkTree(tree, parts.join('/'), isUnshipped)
+  const { entries: found, unnamed } = walkShippedPath(tree, parts.join('/'), isPrivate)
   if (found.length === 0) {
     const remedy = /[%$]/.test(named)
       ? 'create the file of each instance; variables, and specifiers other than %n, %N, %p and %i, are not replaced here'
@@ -169,9 +170,10 @@ function findPath(named: string, at: SourceLine, { tree, problems }: FileContext
     problems.push(errorAt(at, `${named} is not in the directory`, remedy))
   }
   const entries = found.filter(
-    ({ path, entry }) => entry.kind !== 'directory' || (path !== '' && entry.names.every((name) => name === '.git')),
+    ({ path, entry }, index) =>
+      entry.kind !== 'directory' || (path !== '' && !found[index + 1]?.path.startsWith(`${path}/`)),
   )
-  return { path: parts.join('/'), entries, at }
+  return { path: parts.join('/'), entries, unnamed, at }
 }
 
 /** A directory within these limits needs no archives, so `diff` still shows the lines of its files. */
@@ -189,11 +191,14 @@ function collect({ path, entries, at }: Named, { collector, usesArchives }: File
 }
 
 /** Searches the small files at these paths for the address of Docker's resolver. */
-const checkResolvers = (named: readonly string[], { tree, expand, images }: UnitContext): readonly SourceProblem[] =>
+const checkResolvers = (
+  named: readonly string[],
+  { tree, isPrivate, expand, images }: UnitContext,
+): readonly SourceProblem[] =>
   [...new Set(named)]
     .filter((path) => !images.directories.includes(path))
     .flatMap(expand)
-    .flatMap((path) => walkShippedPath(tree, partsOf(path).join('/')))
+    .flatMap((path) => walkShippedPath(tree, partsOf(path).join('/'), isPrivate).entries)
     .flatMap(({ path, entry }) => {
       const content = entry.kind === 'file' ? readContent(entry) : undefined
       return content?.ok ? warnOfDockerResolver(path, new TextDecoder().decode(content.value)) : []
@@ -254,7 +259,9 @@ const checkPrograms = (draft: Draft, { tree, lineOf }: FileContext): readonly So
 function collectSeeds(draft: Draft, named: string, context: UnitContext): readonly (readonly [string, LocalFile])[] {
   const { tree, collector } = context
   const seeds = findNamed(draft, named, context)
-  for (const { entries, at } of seeds) {
+  for (const { entries, unnamed, at } of seeds) {
+    // A program could take a part of its data for the whole.
+    if (unnamed.length > 0) context.problems.push(errorAt(at, describeUnnamed(unnamed), partialSeedRemedy))
     const large = entries.find(({ entry }) => isLargeSource(entry))
     if (large === undefined) continue
     context.problems.push(errorAt(at, `${large.path} is too large for a writable volume`, seedsRemedy))
@@ -262,7 +269,7 @@ function collectSeeds(draft: Draft, named: string, context: UnitContext): readon
   }
   const files = seeds.flatMap((each) => collect(each, { ...context, usesArchives: false }))
   const hashes = new Map(files.map(({ path, sha256 }) => [path, sha256]))
-  const entries = context.expand(named).flatMap((path) => walkShippedPath(tree, path))
+  const entries = context.expand(named).flatMap((path) => walkShippedPath(tree, path, context.isPrivate).entries)
   return entries.flatMap(({ path, entry }): [string, LocalFile][] => {
     const found = attributesOf(entry)
     const owner = shippedOwner(found?.owner, attributesOf(tree.get(''))?.owner, draft.options)

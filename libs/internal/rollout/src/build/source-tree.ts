@@ -1,7 +1,7 @@
 /** The directory that a revision is built from. Only the files that units need are read. */
 
 import { listDirectories, ok, type Result } from '@cluster/prelude'
-import { isSkippedName } from '@cluster/unit-file/internal'
+import { type IgnoreFile, isSkippedName } from '@cluster/unit-file/internal'
 
 /** Why a file cannot be used, and what to do. */
 export type FileRefusal = { readonly why: string; readonly remedy: string }
@@ -54,6 +54,8 @@ export type SourceEntry =
 export type SourceTree = {
   /** Returns `undefined` if nothing has this path. */
   readonly get: (path: string) => SourceEntry | undefined
+  /** Reads the files with git's patterns above the directory, from the top of its repository down. */
+  readonly outerIgnoreFiles?: (() => readonly IgnoreFile[]) | undefined
 }
 
 /** A directory in memory, from the contents of its files by path. */
