@@ -1,11 +1,11 @@
 /**
  * Copies a data directory, even one in use, under new cluster and member IDs: the newest complete snapshot and every
  * entry after it. The copy has every write that was acknowledged before it began, because such a write is flushed, and
- * all flushed entries are copied whether or not their commit was recorded.
+ * all flushed entries are copied whether or not their commit was recorded. It lacks the key that signs tokens.
  */
 
 import { mkdir, rm } from 'node:fs/promises'
-import { randomClusterAndMemberIds, runThenCloseWal } from '@cluster/kv-server/internal'
+import { randomClusterAndMemberIds, redactEntry, redactSnapshot, runThenCloseWal } from '@cluster/kv-server/internal'
 import { isClusterError } from '@cluster/prelude'
 import { type InspectedSnapshot, type LogEntry, type LogInspection, openLog, openSnapshots } from '@cluster/wal'
 import { createDataDirectory } from './create-data-directory.ts'
@@ -74,7 +74,7 @@ async function tryCopy({ from, to, segmentSizeBytes }: CopyOptions): Promise<boo
 async function copySnapshot(from: string, to: string, at: InspectedSnapshot): Promise<boolean> {
   const writer = await openSnapshots({ directory: to }).create(at)
   try {
-    for await (const part of openSnapshots({ directory: from }).read(at)) await writer.write(part)
+    for await (const part of redactSnapshot(openSnapshots({ directory: from }).read(at))) await writer.write(part)
     await writer.commit()
     return true
   } catch (error) {
@@ -104,7 +104,7 @@ function copyEntries(
       // The running store has recycled this WAL segment, so it holds other entries than when the directory was listed.
       if (entry.index !== copied + 1) return false
       copied = entry.index
-      batch.push(entry)
+      batch.push(redactEntry(entry))
       sizeBytes += entry.data.length
       if (sizeBytes >= batchBytes) flush()
     }

@@ -2,6 +2,8 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { StoreCommand } from '@cluster/kv-store'
+import { byteStringOf } from '@cluster/prelude'
 import { createNodeDisk, inspectLog } from '@cluster/wal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { copyDataDirectory } from '../src/copy-directory.ts'
@@ -46,6 +48,28 @@ describe('backup', () => {
     store.close()
     expect([inspect(to).lastIndex, inspect(to).hardState.commit]).toEqual([4, 4])
     expect((await kvctl('dump', to)).stdout).toContain('set path="/1/last" value="acknowledged"')
+  })
+
+  it.each([{}, { snapshotAfter: 1 }, { snapshotAfter: 2 }])('lacks the key for tokens, with %j', async (options) => {
+    const [from, to] = [join(folder, 'a'), join(folder, 'b')]
+    const stateOf = (tokenKey: string, revision: number) =>
+      byteStringOf(JSON.stringify({ tokenKey, revision, users: [], roles: [] }))
+    const common = { path: byteStringOf('/3/auth'), deadlineMs: undefined, isRefresh: false }
+    const compare = { value: stateOf('signing-key', 1), index: undefined }
+    const commands: StoreCommand[] = [
+      { ...common, kind: 'set', value: compare.value, isDirectory: false },
+      { ...common, kind: 'compare-and-swap', value: stateOf('signing-key', 2), compare },
+    ]
+    await writeFolder(from, { commands, ...options })
+    await copyDataDirectory({ from, to, segmentSizeBytes })
+    const hasKey = (directory: string): boolean =>
+      readdirSync(directory, { recursive: true, withFileTypes: true }).some(
+        (file) => file.isFile() && readFileSync(join(file.parentPath, file.name)).includes('signing-key'),
+      )
+    expect([hasKey(from), hasKey(to)]).toEqual([true, false])
+    // The swap has still succeeded, or the index would be 1.
+    expect((await kvctl('check', to)).stdout).toContain('store: index 2,')
+    expect((await kvctl('dump', from)).stdout).not.toContain('signing-key')
   })
 
   it('refuses a target that is not empty', async () => {

@@ -89,10 +89,10 @@ function writeJson({ entries, ...inspection }: LogInspection, write: Write): voi
 const timeOf = (timeMs: number): string =>
   Math.abs(timeMs) <= 8.64e15 ? new Date(timeMs).toISOString() : String(timeMs)
 
-/** Makes a Raft log entry's command readable: decodes byte strings to text and omits password hashes. */
+/** Makes a Raft log entry's command readable: decodes byte strings to text and omits password hashes and the key for tokens. */
 function shown(command: LoggedCommand): Readonly<Record<string, unknown>> {
   if (isMvccCommand(command)) return JSON.parse(JSON.stringify(command, shownV3Field))
-  const hasSecret = 'path' in command && command.path.startsWith('/2/users/')
+  const hasSecret = 'path' in command && /^\/(?:2\/users\/|3\/auth$)/.test(command.path)
   const value = (bytes: ByteString): string => (hasSecret ? '[secret]' : decodeUtf8ByteString(bytes))
   return {
     ...command,
