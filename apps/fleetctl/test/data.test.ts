@@ -32,6 +32,20 @@ const served = ({ cluster }: BackupWorld) =>
 const commandIn = (text: string, words: string): string =>
   [...text.matchAll(new RegExp(`fleetctl (${words}[^"\\n]*)`, 'g'))].at(-1)?.[1] ?? `no "${words}" in: ${text}`
 
+it.each(['db', 'wiki'])(
+  "the cluster's first Backup= makes a backup if it is added to %s.service later",
+  async (name) => {
+    const { world, cluster, succeed } = await openBackupWorld()
+    for (const index of [0, 1, 2]) cluster.machine(index).backups.disk.set(place, 'rows')
+    world.files.delete('shop/db.service')
+    for (const text of [serviceText('StateDirectory=shop'), serviceText('StateDirectory=shop', 'Backup=daily')]) {
+      world.files.set(`shop/${name}.service`, text)
+      await succeed('apply --yes shop/')
+    }
+    expect(await succeed(`data backup ${name}`)).toContain('is backed up')
+  },
+)
+
 it('apply makes the first backup, and data list shows all data, with or without one', async () => {
   const text = `${database.replace('StateDirectory=shop', 'StateDirectory=shop media')}BackupExclude=state:media\n`
   const shop = await openShop(text, { 'cache.service': serviceText('StateDirectory=cache') })

@@ -41,6 +41,8 @@ const idleMs = 3_600_000
 export function writeBackupRecords(leader: LeaderContext): Promise<void> {
   const { registry, observed, policy, events, clock, signal, reconcile } = leader
   let isBusy = false
+  /** A backup's service may be stored before the unit that gets `Backup=`, and has no record until then. */
+  let hasJobs = false
   const round = async (view: ClusterView): Promise<number> => {
     const nowMs = Math.floor(clock.nowMs())
     const isLost = (id: string): boolean =>
@@ -51,7 +53,9 @@ export function writeBackupRecords(leader: LeaderContext): Promise<void> {
     const isSilent = (id: string): boolean => !view.machines.has(id) && !isLost(id)
     const all = new Map(view.records.backup)
     let [waitMs, verificationWaitMs] = [idleMs, idleMs]
-    for (const job of new Set([...view.records.backup.keys(), ...[...view.units.keys()].filter(isBackupJob)])) {
+    const jobs = new Set([...view.records.backup.keys(), ...[...view.units.keys()].filter(isBackupJob)])
+    hasJobs = jobs.size > 0
+    for (const job of jobs) {
       const before = view.records.backup.get(job)
       // A unit that cannot be read is not a unit that is gone.
       if ([job, ...(before?.set.units ?? [])].some((unit) => view.unreadableUnits.has(unit))) continue
@@ -88,7 +92,7 @@ export function writeBackupRecords(leader: LeaderContext): Promise<void> {
         if (key.kind === 'steps' && records.dataReport.size > 0) return true
         if (isBusy) return keyWakesWatcher(key, 'rollout')
         if (!['application', 'job-object', 'target-state', 'target', 'owner', 'home'].includes(key.kind)) return false
-        return records.backup.size > 0 || ('unit' in key && isBackupJob(key.unit))
+        return hasJobs || ('unit' in key && isBackupJob(key.unit))
       }),
   })
 }
