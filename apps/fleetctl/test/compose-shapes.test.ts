@@ -232,3 +232,28 @@ describe('lint', () => {
     expect(await run('lint --output json shop/')).toBe('[]\n')
   })
 })
+
+describe('a project with data', () => {
+  const project = (web: string, db = '') => `services:
+  web: {image: localhost/web, restart: always, ${web}}
+  db: {image: localhost/db, restart: always, volumes: ["data:/data"], ${db}}
+volumes: {data: {}}`
+
+  it('scales between one replica and two, in both directions', async () => {
+    const { run, world } = await open({})
+    for (const replicas of [1, 2, 1]) {
+      world.files.set('shop/compose.yaml', project(`deploy: {replicas: ${replicas}}`))
+      expect(await run('apply --yes --prune shop/')).toContain('is done')
+    }
+  })
+
+  it('is not told to leave its data if one of its own services is in the way', async () => {
+    const { run, world } = await open({ 'shop/compose.yaml': project('', 'ports: ["80:80"]') })
+    await run('apply --yes shop/')
+    world.files.set(
+      'shop/compose.yaml',
+      project('x-fleet: {Conflicts: shop-db.service}', 'ports: ["80:80"]').replace('web:', 'new:'),
+    )
+    expect(await run('apply --yes --prune shop/', 1)).toMatch(/^(?!.*--leave-data).*would fit on no machine/s)
+  })
+})

@@ -25,7 +25,7 @@ export function createPredecessorFinder(
     name: unit.name,
     data: stickyDataOf(unit),
     ports: portsOf(unit),
-    containers: containersOf(unit),
+    containers: describeUnit(unit).containerNames,
   }))
   const holders = old.filter(({ data, ports, containers }) => data.length + ports.length + containers.length > 0)
   return (unit, running) => {
@@ -36,12 +36,12 @@ export function createPredecessorFinder(
     const keys = global ? [] : dataKeysOf(unit).filter((key) => !had.includes(key))
     // A unit that follows no other finds its port on another machine, while the old one serves.
     const own = running === undefined && machineOf.length > 0 ? portsOf(unit) : []
-    const kept = running === undefined ? [] : containersOf(running)
-    const named = containersOf(unit).filter((container) => !kept.includes(container))
+    const kept = running === undefined ? [] : describeUnit(running).containerNames
+    const named = describeUnit(unit).containerNames.filter((container) => !kept.includes(container))
     return holders
       .filter(
-        ({ data, ports, containers }) =>
-          containers.some((container) => named.includes(container)) ||
+        ({ name: holder, data, ports, containers }) =>
+          (mayReplace(name, holder) && containers.some((container) => named.includes(container))) ||
           data.some((each) => keys.some((key) => dataOverlaps(key, each))) ||
           ports.some((port) => own.includes(port)),
       )
@@ -61,9 +61,11 @@ function portsOf(unit: NamedOptions): readonly string[] {
   return isSingle && ['Container', 'Pod', 'Kube'].includes(quadletType) ? publishedPorts : []
 }
 
-/** With the instance, so that each instance of a renamed template replaces only its namesake. */
-const containersOf = ({ name, options }: NamedOptions): readonly string[] =>
-  describeUnit({ name, options }).containerNames.map((container) => `${container}/${parseFleetName(name)?.instance}`)
+/** Each instance of a renamed template replaces only its namesake. A unit that is no instance stands for any. */
+function mayReplace(unit: string, other: string): boolean {
+  const [own, theirs] = [unit, other].map((name) => parseFleetName(name)?.instance)
+  return !own || !theirs || own === theirs
+}
 
 const stickyDataOf = ({ name, options }: NamedOptions): readonly string[] =>
   readFleetSettings(name, options).sticky === true ? dataKeysOf({ name, options }) : []

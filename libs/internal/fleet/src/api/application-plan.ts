@@ -248,9 +248,7 @@ function noMachineRefusal(
     groupBy(machines, ({ verdict }) => verdictText(verdict)),
     ([text, all]) => `${all.length > 1 ? `${all.length} machines` : all[0]?.machine}: ${text}`,
   )
-  const home = waysFromHome(first, (machine) =>
-    planner.failedRules(first, machine).some(({ kind }) => kind === 'max-per'),
-  )
+  const home = waysFromHome(first, (machine) => planner.failedRules(first, machine))
   return {
     kind: 'no-machine',
     unit: first,

@@ -3,7 +3,7 @@
 import type { RefusalFact } from '@cluster/fleet-api'
 import { isPathWithin } from '@cluster/prelude'
 import { backupJobOf, type GroupPlan, groupOf, isEligibleMachine, type Plan } from '@cluster/rollout'
-import type { Unit } from '@cluster/scheduler'
+import type { Planner, Unit } from '@cluster/scheduler'
 import {
   areKeptApart,
   belongsToPeer,
@@ -180,15 +180,20 @@ export function createDataPlanner(application: string, plan: Plan, view: Cluster
     },
 
     /** For a unit that fits nowhere and has a home: where it could go, which units would have to move, and their backup. */
-    waysFromHome(name: string, isAtLimit: (machine: string) => boolean) {
+    waysFromHome(name: string, failedRulesOn: (machine: string) => ReturnType<Planner['failedRules']>) {
       const [home, group] = [homeOf(name), withCompanions(after, name).flatMap((each) => after.units.get(each) ?? [])]
       if (home === undefined) return undefined
+      const isAtLimit = (machine: string): boolean => failedRulesOn(machine).some(({ kind }) => kind === 'max-per')
       const fits = (machine: ReturnType<typeof toSchedulerMachine>): boolean =>
         !machine.isCordoned && !isAtLimit(machine.id) && group.every((unit) => isEligibleMachine(unit, machine))
       const fitting = [...view.machines.values()].map(toSchedulerMachine).filter(fits)
       // A move would be refused, or would be that of another application.
       const isTied = splitCompanions(after, name, application).foreign.length > 0
-      const to = isTied ? undefined : fitting.find(({ id }) => id !== home)?.id
+      // A companion that is in the way would move along.
+      const isBlockedEverywhere = failedRulesOn(home).some(
+        (rule) => (rule.kind === 'conflict' || rule.kind === 'port') && group.some((unit) => unit.name === rule.unit),
+      )
+      const to = isTied || isBlockedEverywhere ? undefined : fitting.find(({ id }) => id !== home)?.id
       const holders = group.flatMap(({ name: unit }) => {
         const holder = inherited.get(unit)?.unit ?? unit
         return homeOf(unit) === home && view.records.home.get(holder) === home && !isForeign(holder) ? holder : []
