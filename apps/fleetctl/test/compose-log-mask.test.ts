@@ -14,6 +14,7 @@ const uses: Readonly<Record<string, (name: string) => { service: object; config?
   command: (name) => ({ service: { command: [`--a=\${${name}}`] } }),
   entrypoint: (name) => ({ service: { entrypoint: ['run', `\${${name}}`] } }),
   label: (name) => ({ service: { labels: { 'basicauth.users': `admin:\${${name}}` } } }),
+  'label with a harmless name': (name) => ({ service: { labels: { note: `\${${name}}` } } }),
   config: (name) => ({ service: { configs: [name] }, config: { [name]: { content: `a \${${name}};` } } }),
 }
 

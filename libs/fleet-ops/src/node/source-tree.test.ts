@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { dirname, join } from 'node:path'
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { readApplication } from '../files/read-application.ts'
 import { createFileReader } from './local-files.ts'
 
@@ -60,6 +60,33 @@ it.each([
   writeFileSync(join(top, '.gitignore'), '/shop/conf/*.sql')
   for (const path of ['conf/a', 'conf/dump.sql']) write(path, path)
   expect(await read(at(''))).toMatchObject({ value: { revision: { sources: paths.map((path) => ({ path })) } } })
+})
+
+it.each<[string, Record<string, string>]>([
+  ["the user's patterns", { 'shop/.git/HEAD': '', '.config/git/ignore': '*.sql' }],
+  [
+    'core.excludesFile',
+    { 'shop/.git/HEAD': '', '.gitconfig': '[core]\n\texcludesFile = "~/my list"', 'my list': '*.sql' },
+  ],
+  [
+    'the patterns that a worktree shares',
+    {
+      'shop/.git': 'gitdir: ../main/worktrees/a',
+      'main/worktrees/a/commondir': '../..\n',
+      'main/info/exclude': '/conf/*.sql',
+    },
+  ],
+])('leaves out what git ignores by %s', async (_, files) => {
+  vi.stubEnv('HOME', top).stubEnv('XDG_CONFIG_HOME', '')
+  onTestFinished(() => void vi.unstubAllEnvs())
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(top, path)), { recursive: true })
+    writeFileSync(join(top, path), text)
+  }
+  for (const path of ['conf/a', 'conf/dump.sql']) write(path, path)
+  expect(await read(at(''))).toMatchObject({
+    value: { revision: { sources: [{ path: 'conf/a' }, { path: 'web@.service' }] } },
+  })
 })
 
 it('names the application of a single file after the file, and ignores its neighbours', async () => {

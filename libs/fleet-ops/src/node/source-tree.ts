@@ -2,7 +2,6 @@
 import { createHash } from 'node:crypto'
 import {
   closeSync,
-  existsSync,
   lstatSync,
   openSync,
   readdirSync,
@@ -12,12 +11,12 @@ import {
   type Stats,
   statSync,
 } from 'node:fs'
-import { basename, dirname, join, relative, resolve } from 'node:path'
+import { basename, join, relative, resolve } from 'node:path'
 import { err, getOrCreate, ok, tryOrUndefined } from '@cluster/prelude'
 import { digestChunks, type FileContent, type FileStream, type SourceEntry } from '@cluster/rollout'
-import type { IgnoreFile } from '@cluster/unit-file/internal'
 import type { LocalDirectory } from '../files/read-unit-files.ts'
 import { classifyFileError } from './file-error.ts'
+import { readOuterIgnoreFiles } from './ignore-files.ts'
 
 const missing = { why: 'there is no such file or directory', remedy: 'check the name, or the directory you are in' }
 
@@ -38,22 +37,6 @@ export function openDirectory(path: string): LocalDirectory | undefined {
       outerIgnoreFiles: () => readOuterIgnoreFiles(root),
     },
   }
-}
-
-/** The patterns of the git repository that a directory is in, from its top to the directory's parent. */
-function readOuterIgnoreFiles(root: string): readonly IgnoreFile[] {
-  const found: IgnoreFile[] = []
-  for (let parent = root; !existsSync(join(parent, '.git')); ) {
-    if (parent === dirname(parent)) return []
-    parent = dirname(parent)
-    const texts = ['.git/info/exclude', '.gitignore'].map((name) => {
-      const entry = readEntry(parent, name)
-      const content = entry?.kind === 'file' && entry.sizeBytes <= 1024 * 1024 ? entry.read() : undefined
-      return content?.ok ? new TextDecoder().decode(content.value) : ''
-    })
-    found.unshift({ pathBelow: relative(parent, root), text: texts.join('\n') })
-  }
-  return found
 }
 
 /** The permission bits, and the numeric `UID:GID`. */

@@ -27,7 +27,7 @@ export type DirectoryEntry =
 export type ProjectDirectory = {
   /** Returns `undefined` if nothing has this path. */
   readonly get: (path: string) => DirectoryEntry | undefined
-  /** Reads the files with git's patterns above the directory, from the top of its repository down. */
+  /** Reads the patterns of git that apply to the directory, and are not in it. */
   readonly outerIgnoreFiles?: (() => readonly IgnoreFile[]) | undefined
 }
 

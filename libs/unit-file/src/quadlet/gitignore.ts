@@ -1,11 +1,11 @@
 /**
- * Says which paths of a directory git ignores. Rules: gitignore(5). The user's global patterns are not read. No pattern is
- * turned into a regular expression, because a few wildcards would make that backtrack for hours.
+ * Says which paths of a directory git ignores. Rules: gitignore(5). No pattern is turned
+ * into a regular expression, because a few wildcards would make that backtrack for hours.
  */
 import { getOrCreate } from '@cluster/prelude'
 import { matchGlob } from '../fleet/go-glob.ts'
 
-/** The patterns of a directory above the one that is read. `pathBelow` leads from there to that directory. */
+/** Patterns from outside the directory that is read. `pathBelow` leads to it from the directory that they apply to. */
 export type IgnoreFile = { readonly pathBelow: string; readonly text: string }
 
 type Pattern = { readonly isException: boolean; readonly isForDirectories: boolean; readonly globs: readonly string[] }
@@ -65,7 +65,7 @@ function judge(patterns: readonly Pattern[], names: readonly string[], isDirecto
  * Returns whether git ignores a path, by itself or with a directory above it.
  *
  * @param readText returns the text of a file of the directory, or `''`
- * @param outer from the top of the repository down
+ * @param outer a later one takes precedence
  */
 export function createGitignore(
   readText: (path: string) => string,
@@ -73,7 +73,10 @@ export function createGitignore(
 ): (path: string, isDirectory: boolean) => boolean {
   // The user has named the directory, so a file that ignores all of it does not count.
   const above = outer
-    .map(({ pathBelow, text }) => ({ way: pathBelow.split('/'), patterns: parsePatterns(text) }))
+    .map(({ pathBelow, text }) => ({
+      way: pathBelow === '' ? [] : pathBelow.split('/'),
+      patterns: parsePatterns(text),
+    }))
     .filter(({ way, patterns }) => !way.some((_, depth) => judge(patterns, way.slice(0, depth + 1), true)))
   const own = new Map<string, readonly Pattern[]>()
   const patternsIn = (prefix: string): readonly Pattern[] =>

@@ -91,7 +91,7 @@ export function writeContainer(
   const dataMounts = (service.volumes ?? []).filter((mount) => writeMount(context, target, mount))
   writeFileReferences(context, target)
   writeOptions(context, target)
-  unit.pairs(
+  unit.labels(
     'Label',
     new Map([
       ...(service.labels ?? []),
@@ -162,7 +162,7 @@ function writeOptions({ project, problems }: Context, { service, unit }: Target)
       'host-gateway fails on podman 4.3, which Debian 12 has',
       'there, remove the line and use the name host.containers.internal',
     )
-  unit.pairs('Annotation', service.annotations)
+  unit.labels('Annotation', service.annotations)
   for (const [name, value] of service.sysctls ?? []) unit.flag('sysctl', derive(`${name}=${value.text}`, value))
   for (const [name, value] of service.ulimits ?? []) unit.set('Ulimit', derive(`${name}=${value.text}`, value))
   // Docker also takes a colon after the name of the option.

@@ -50,18 +50,22 @@ export function findFileValues(value: Value, variables: ReadonlyMap<string, Valu
 /** A piece of a word. One that must be hidden has the name of the variable that it came from, which is empty for a literal. */
 export type Part = { readonly text: string; readonly variable?: string | undefined }
 
+/** Hides each value of `.env`, and each variable whose name suggests a password. */
+export const splitAtFileValues = (value: Value): readonly Part[] =>
+  splitAt(value, ({ name, source }) => source === 'file' || isPasswordName(name))
+
 /** Splits the words of a command, in which every value from `.env` counts as a password. */
 export function splitCommand(words: readonly Value[]): readonly (readonly Part[])[] {
   let before = ''
   return words.map((word) => {
-    const parts = splitAt(word, ({ name, source }) => source === 'file' || isPasswordName(name))
+    const parts = splitAtFileValues(word)
     const isWhole = hasPasswordForm(maskOf(parts), before)
     before = `${before}${maskOf(parts)} `.slice(-300)
     return isWhole ? [{ text: word.text, variable: '' }] : parts
   })
 }
 
-/** Splits the value of a label or an option. Most have variables such as a domain, which stay readable. */
+/** Splits the value of an option. Most have variables such as an address, which stay readable. */
 export function splitSetting(name: string, value: Value): readonly Part[] {
   const isSuspect = isPassword(name, value)
   const parts = splitAt(value, ({ name, source }) => (isSuspect && source === 'file') || isPasswordName(name))

@@ -14,7 +14,15 @@ import {
 import type { Place } from '../problem.ts'
 import type { Value } from '../value.ts'
 import { addSecret, type Context } from './context.ts'
-import { findFileValues, hasPasswordVariable, isPassword, type Part, splitCommand, splitSetting } from './passwords.ts'
+import {
+  findFileValues,
+  hasPasswordVariable,
+  isPassword,
+  type Part,
+  splitAtFileValues,
+  splitCommand,
+  splitSetting,
+} from './passwords.ts'
 
 export type QuadletWriter = ReturnType<typeof createQuadletWriter>
 
@@ -77,7 +85,7 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
    * The text of a word, with variables that systemd expands in place of its hidden parts. Their names follow from the
    * user's, so that the text of an earlier revision means the same with today's secret.
    */
-  function render(parts: readonly Part[], at: Place, encode = (text: string) => text): string {
+  function renderQuietly(parts: readonly Part[], at: Place, encode = (text: string) => text): string {
     const rendered = parts.map(({ text, variable }) => {
       const value = encode(checkText(text, at))
       if (variable === undefined && !isReserved(text)) return escapeExpansions(value)
@@ -88,11 +96,16 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
       masked.add(text)
       return `\${${name}}`
     })
+    return rendered.join('')
+  }
+
+  /** Like `renderQuietly`, with a warning if a part is hidden. */
+  function render(parts: readonly Part[], at: Place, encode?: (text: string) => string): string {
     if (parts.some(({ variable }) => variable !== undefined)) {
       const message = 'the value is kept out of the unit, but every user of the machine sees it in "ps"'
       problems.warn(at, message, 'if it is a password, let the program read it from a variable or a file')
     }
-    return rendered.join('')
+    return renderQuietly(parts, at, encode)
   }
 
   /** Refuses a password in a key that the cluster reads, where no variable can stand for it. */
@@ -122,6 +135,16 @@ export function createQuadletWriter(context: Context, file: string, secretStem: 
     pairs(key: string, pairs: ReadonlyMap<string, Value> | undefined): void {
       for (const [name, value] of pairs ?? [])
         add(main, key, quoteWord(`${escapeExpansions(name)}=${renderSetting(name, value)}`), value.at)
+    },
+    /** Sets the labels or annotations of a container. podman logs them at each start, so they hide all values of files. */
+    labels(key: 'Label' | 'Annotation', labels: ReadonlyMap<string, Value> | undefined): void {
+      for (const [name, value] of labels ?? []) {
+        mask(value)
+        const text = isPassword(name, value)
+          ? renderSetting(name, value)
+          : renderQuietly(splitAtFileValues(value), value.at)
+        add(main, key, quoteWord(`${escapeExpansions(name)}=${text}`), value.at)
+      }
     },
     /** Sets a key that takes the words of a command. */
     words(key: string, words: readonly Value[], at: Place): void {

@@ -54,7 +54,7 @@ export type SourceEntry =
 export type SourceTree = {
   /** Returns `undefined` if nothing has this path. */
   readonly get: (path: string) => SourceEntry | undefined
-  /** Reads the files with git's patterns above the directory, from the top of its repository down. */
+  /** Reads the patterns of git that apply to the directory, and are not in it. */
   readonly outerIgnoreFiles?: (() => readonly IgnoreFile[]) | undefined
 }
 
