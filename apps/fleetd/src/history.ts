@@ -13,9 +13,7 @@ import {
   createHistoryTransport,
   createStoreGuard,
   type FencedStore,
-  findForkCause,
   generationOf,
-  judgeStore,
   openAgentHistory,
   openMemberFence,
   openMemberHistoryFiles,
@@ -89,16 +87,7 @@ export async function openMachineHistory(
   void fence.run(signal)
   return {
     fence,
-    guard: createStoreGuard({
-      ...guarding,
-      async judge(_, position) {
-        const own = fence.position()
-        if (own === undefined) return 'follow'
-        // A restored cluster has revoked this member and its peers, which would then refuse each other.
-        const isRestored = findForkCause(own, position) === 'restore'
-        return isRestored || judgeStore(own, position) === 'gone-back' ? 'gone-back' : 'follow'
-      },
-    }),
+    guard: createStoreGuard({ ...guarding, judge: fence.judge }),
     async attach({ kv, local = () => undefined, hasLostLog = () => false }) {
       await fence.attach({ kv, local, hasLostLog }, signal)
       fence.signal.throwIfAborted()

@@ -12,16 +12,10 @@ import { describeStaleRemedy } from './history-conflicts.ts'
 import { createHistoryExchange, type HistoryTransport } from './history-exchange.ts'
 import type { RecordFile, SeenHistory } from './history-files.ts'
 import { siblingUrl } from './member-ports.ts'
+import { createSplitOffCheck } from './split-off.ts'
 import type { MachineCredentialStorage } from './storage.ts'
 import type { StoreGuardOptions } from './store-guard.ts'
-import {
-  findForkCause,
-  generationOf,
-  haveDiverged,
-  judgeStore,
-  lastTimeline,
-  type StorePosition,
-} from './store-history.ts'
+import { generationOf, judgeStore, lastTimeline } from './store-history.ts'
 
 /** The index grows with every write to the store, so it is not saved each time. A new timeline is. */
 const saveEveryMs = 300_000
@@ -121,38 +115,13 @@ export async function openAgentHistory(options: AgentHistoryOptions): Promise<Ag
     if (isFirst) await save()
   }
 
-  let lastQuorumCheck: { readonly atMs: number; readonly answer: Promise<boolean> } | undefined
-  /** Whether the store at `recovered` has split off by `cluster recover` from members that still have their quorum. */
-  const hasLeftQuorum = async (recovered: StorePosition): Promise<boolean> => {
-    const own = seen?.position
-    if (
-      own === undefined ||
-      generationOf(recovered) <= generationOf(own) ||
-      findForkCause(own, recovered) !== 'recover'
-    )
-      return false
-    const hasQuorum = async ({ peerUrl }: StorePosition['members'][number]): Promise<void> => {
-      const answer = await exchange.ask(siblingUrl(peerUrl, 'peer', 'join'), {})
-      const isServing = answer?.signer.isTrusted && answer.state.isWritable && !haveDiverged(own, answer.state.position)
-      if (!isServing) throw new Error('no quorum')
-    }
-    const atMs = clock.monotonicMs()
-    if (lastQuorumCheck === undefined || atMs - lastQuorumCheck.atMs >= askEveryMs)
-      lastQuorumCheck = {
-        atMs,
-        answer: Promise.any(own.members.map(hasQuorum)).then(
-          () => true,
-          () => false,
-        ),
-      }
-    return await lastQuorumCheck.answer
-  }
+  const hasSplitOff = createSplitOffCheck(exchange, clock)
 
   return {
     generation: () => seen && generationOf(seen.position),
     save,
     async judge(endpoint, position) {
-      if (await hasLeftQuorum(position)) return 'gone-back'
+      if (await hasSplitOff(seen?.position, position)) return 'gone-back'
       const verdictNow = () => (seen === undefined ? 'follow' : judgeStore(seen.position, position))
       if (verdictNow() !== 'follow') await oneAtATime(forgetIfRemoved)
       const verdict = verdictNow()

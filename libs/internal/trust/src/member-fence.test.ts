@@ -6,7 +6,7 @@ import { createCsr, createKey, renderKey } from '@cluster/pki'
 import { joinPem, type MachineRole } from '@cluster/pki/internal'
 import { createHandle, ok, silentLogger } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
-import { expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { openAgentHistory } from './agent-history.ts'
 import { createHistoryExchange, type HistoryTransport } from './history-exchange.ts'
 import type { MemberHistoryFiles, RecordFile, SeenHistory } from './history-files.ts'
@@ -16,7 +16,7 @@ import { advanceKeyring, createKeyring, type Keyring } from './keyring.ts'
 import { describeIssued } from './ledger.ts'
 import { type MemberFence, openMemberFence } from './member-fence.ts'
 import type { MachineCredentialStorage } from './storage.ts'
-import { createStoreGuard } from './store-guard.ts'
+import { createStoreGuard, type StoreGuardOptions } from './store-guard.ts'
 
 const prefix = '/trust'
 const now = new Date('2030-01-01T00:00:00Z')
@@ -146,7 +146,17 @@ function createNetwork() {
       return { status: 200, headers: [['X-Etcd-Index', String(data.index)]], body, discard: () => undefined }
     },
   }
+  /** Returns whether a request to a machine's store passes the guard. */
+  function guard(options: Pick<StoreGuardOptions, 'judge' | 'onSilent'>) {
+    const guarded = createStoreGuard({ ...options, prefix, clock })(client)
+    return async (machine: string): Promise<boolean> => {
+      const [result] = await Promise.allSettled([guarded.fetch({ url: `https://${machine}:2379/v2/members` })])
+      await clock.advance(0)
+      return result.status === 'fulfilled'
+    }
+  }
   return {
+    guard,
     clock,
     send,
     dialled,
@@ -173,12 +183,7 @@ function createNetwork() {
       const state: { obstacle?: Error | undefined } = {}
       const onObstacle = (obstacle: Error | undefined): void => void Object.assign(state, { obstacle })
       const history = await openAgentHistory({ ...services, storage, file, onObstacle })
-      const guarded = createStoreGuard({ ...history, prefix, clock })(client)
-      async function uses(machine: string): Promise<boolean> {
-        const [result] = await Promise.allSettled([guarded.fetch({ url: `https://${machine}:2379/v2/members` })])
-        await clock.advance(0)
-        return result.status === 'fulfilled'
-      }
+      const uses = guard(history)
       return Object.assign(state, { file, uses, history })
     },
   }
@@ -361,16 +366,55 @@ it('an only member that has gone back is shown its own statement by an agent, wh
   expect([await uses('m1'), recovered.fence.signal.aborted]).toEqual([true, false])
 })
 
-it.each([
-  ['stays with the members that have their quorum', false],
-  ['follows the recovered member if the others have no leader', true],
-])('after a recovery, an agent %s', async (_, isLeaderless) => {
-  const { start, startAgent, data } = await grow()
-  const { uses } = await startAgent(agent)
-  expect(await uses('m2')).toBe(true)
-  await start(m1, { ...structuredClone(data), members: ['m1'], branch: 'c+1' })
-  data.isLeaderless = isLeaderless
-  expect(await uses('m1')).toBe(isLeaderless)
+describe.each(['an agent', 'a member'])('after a recovery on m1, %s', (who) => {
+  async function recover() {
+    const network = await grow()
+    const { start, startAgent, guard, data } = network
+    const uses = who === 'an agent' ? (await startAgent(agent)).uses : guard(network.healthy.fence)
+    expect(await uses('m2')).toBe(true)
+    await start(m1, { ...structuredClone(data), members: ['m1'], branch: 'c+1' })
+    /** Tries m1 every five seconds, and returns the last result. */
+    async function usesAfter(seconds: number): Promise<boolean> {
+      for (let passed = 0; passed < seconds; passed += 5) {
+        await uses('m1')
+        await network.clock.advance(5000)
+      }
+      return await uses('m1')
+    }
+    return { ...network, usesAfter }
+  }
+
+  it('stays with the members that have their quorum', async () =>
+    expect(await (await recover()).usesAfter(60)).toBe(false))
+
+  it('stays with them through each restart that costs them the quorum', async () => {
+    const { data, clock, usesAfter } = await recover()
+    data.isLeaderless = true
+    expect(await usesAfter(20)).toBe(false)
+    await clock.advance(600_000)
+    expect(await usesAfter(20)).toBe(false)
+  })
+
+  it('follows m1 for good if the others have no quorum for longer', async () => {
+    const { data, clock, usesAfter } = await recover()
+    data.isLeaderless = true
+    expect(await usesAfter(35)).toBe(true)
+    await clock.advance(600_000)
+    expect(await usesAfter(0)).toBe(true)
+  })
+
+  it('follows m1 at once if no other member answers', async () => {
+    const { switchOff, usesAfter } = await recover()
+    switchOff('m2')
+    expect(await usesAfter(0)).toBe(true)
+  })
+
+  it('waits for silent members that it has seen with their quorum since', async () => {
+    const { switchOff, usesAfter } = await recover()
+    await usesAfter(0)
+    switchOff('m2')
+    expect(await usesAfter(20)).toBe(false)
+  })
 })
 
 it('an idle agent seldom reads the history, and the agents of an only member take turns at its statements', async () => {

@@ -30,8 +30,17 @@ import {
 import { siblingUrl } from './member-ports.ts'
 import { createTrustTables, parseRecord } from './records.ts'
 import { predecessorsIn, statementSchema } from './signed-statement.ts'
+import { createSplitOffCheck } from './split-off.ts'
 import type { MachineCredentialStorage } from './storage.ts'
-import { generationOf, judgeMember, type MemberState, type StorePosition } from './store-history.ts'
+import type { StoreGuardOptions } from './store-guard.ts'
+import {
+  findForkCause,
+  generationOf,
+  judgeMember,
+  judgeStore,
+  type MemberState,
+  type StorePosition,
+} from './store-history.ts'
 
 /** How often a machine is asked: a member that is not reached, one while anything is wrong, and a healthy one. */
 const askEveryMs = { suspect: 2000, troubled: 10_000, healthy: 300_000 }
@@ -69,6 +78,8 @@ export type MemberFence = {
   readonly attach: (store: FencedStore, signal: AbortSignal) => Promise<void>
   /** The latest position that this member has saved. */
   readonly position: () => StorePosition | undefined
+  /** Whether this member may work through the store at this position, while its own copy is unhealthy. */
+  readonly judge: StoreGuardOptions['judge']
   /** What this member and the others have found. It needs no quorum. */
   readonly conflicts: (signal?: AbortSignal) => Promise<readonly HistoryConflict[]>
   /** Records the history and asks the other machines, until either signal fires. Start it before the store opens. */
@@ -80,6 +91,7 @@ export async function openMemberFence(options: MemberFenceOptions): Promise<Memb
   const self = await openOwnState(options)
   const { exchange } = self
   const findings = createFindings(options)
+  const hasSplitOff = createSplitOffCheck(exchange, clock)
   const fenced = new AbortController()
   const attempt = createFailureLog(log, 'the history of the store is not compared; trying again')
   let fence: Fence | undefined
@@ -187,6 +199,13 @@ export async function openMemberFence(options: MemberFenceOptions): Promise<Memb
     signal: fenced.signal,
     handler,
     position: self.position,
+    async judge(_, position) {
+      const own = self.position()
+      if (own === undefined) return 'follow'
+      // A restored cluster has revoked this member and its peers, which would then refuse each other.
+      const isRefused = findForkCause(own, position) === 'restore' || judgeStore(own, position) === 'gone-back'
+      return isRefused || (await hasSplitOff(own, position)) ? 'gone-back' : 'follow'
+    },
     async attach(store, signal) {
       self.attach(store)
       findings.clear()
