@@ -174,6 +174,7 @@ async function startFleetd(
       tokenLimit: config.tokenLimit,
       brake: rescheduleBrakePolicy(config),
       drainOnStop: config.drainOnStop,
+      servesStore: config.storeDir !== '' || isMember(config),
       ...rebootSettings(config),
     },
     rebooter: chooseRebooter(config, globalThis.process.geteuid?.()),

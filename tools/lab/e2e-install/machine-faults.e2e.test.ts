@@ -24,6 +24,25 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.[Symbol.asyncDispose]())
 
+it("a planned restart of the only member leaves an agent's unit with AtMostOne=true alone", async () => {
+  await cluster.sh(
+    member,
+    `printf '[Service]\\nExecStart=/bin/sleep infinity\\n[X-Fleet]\\nAtMostOne=true\\nMachineOf=web.service\\n' > lock.service
+    fleetctl start lock`,
+  )
+  const invocation = () => cluster.sh(agent, 'systemctl show --property=InvocationID,ActiveState lock')
+  const before = await invocation()
+  await cluster.sh(
+    member,
+    `mkdir -p /run/systemd/system/fleetd.service.d; cd /run/systemd/system/fleetd.service.d
+    printf '[Service]\\nExecStartPre=/bin/sleep 8\\n' > slow.conf; systemctl daemon-reload
+    systemctl restart fleetd; rm slow.conf; systemctl daemon-reload`,
+  )
+  await eventually('fleetctl status', /2 machines.*is well/s)
+  expect(await invocation()).toBe(before)
+  await cluster.sh(member, 'fleetctl destroy lock')
+})
+
 it('a member that is starved does not take the units of a healthy agent', async () => {
   const invocation = () => cluster.sh(agent, 'systemctl show --value --property=InvocationID web')
   const before = await invocation()

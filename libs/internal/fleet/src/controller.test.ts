@@ -15,7 +15,7 @@ function setUp(isRegistered: boolean) {
         controllers,
         services: [loop('service')],
         registered: async () => isRegistered,
-        onStopped: async () => undefined,
+        isRestarting: async () => false,
       },
       signal,
     )

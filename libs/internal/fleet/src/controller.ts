@@ -21,7 +21,7 @@ export type Controller = {
   /** This loop's part of `Fleet.dumpState`. */
   readonly dumpState?: () => Readonly<Record<string, unknown>>
   /** Called when fleetd is told to stop. All loops keep running until it resolves. */
-  readonly prepareStop?: () => Promise<void>
+  readonly prepareStop?: (shutdown: { readonly isRestarting: boolean }) => Promise<void>
   /** Makes the last writes after all loops have stopped, such as the release of a lease. The signal is the deadline. */
   readonly close?: (signal: AbortSignal, shutdown: { readonly isRestarting: boolean }) => Promise<void>
 }
@@ -42,6 +42,8 @@ export type FleetConfig = {
    * only its own cordon, and it serves only its own logs.
    */
   readonly isAgent?: boolean | undefined
+  /** Whether other machines reach the store through this fleetd, so that its restart may interrupt them. */
+  readonly servesStore?: boolean | undefined
   /** `slice`: this machine watches only its own units, and never leads. With the default, `auto`, only an agent does so. */
   readonly agentView?: 'auto' | 'slice' | undefined
   /** Page size of the API's lists, 1 to 65,535. Default 100. */
@@ -109,8 +111,8 @@ export type RunControllersOptions = {
   readonly services: readonly Controller['run'][]
   /** Resolves to `true` when the machine has registered, or to `false` when the signal fires. */
   readonly registered: (signal: AbortSignal) => Promise<boolean>
-  /** Called when the controllers have stopped and the services still run. */
-  readonly onStopped: () => Promise<void>
+  /** Called when the signal fires. The controllers get its result. */
+  readonly isRestarting: () => Promise<boolean>
 }
 
 /**
@@ -120,7 +122,7 @@ export type RunControllersOptions = {
  * @returns the errors of those that failed
  */
 export async function runControllers(
-  { controllers, services, registered, onStopped }: RunControllersOptions,
+  { controllers, services, registered, isRestarting }: RunControllersOptions,
   signal: AbortSignal,
 ): Promise<readonly unknown[]> {
   const [stopControllers, stopServices] = [new AbortController(), new AbortController()]
@@ -133,17 +135,17 @@ export async function runControllers(
     stopControllers.abort()
   }
   const prepareStop = async (): Promise<void> => {
-    await Promise.all(controllers.map((controller) => controller.prepareStop?.().catch(fail)))
+    const shutdown = { isRestarting: await isRestarting() }
+    await Promise.all(controllers.map((controller) => controller.prepareStop?.(shutdown).catch(fail)))
     stopControllers.abort()
   }
   if (signal.aborted) stopControllers.abort()
-  else signal.addEventListener('abort', () => void prepareStop(), { once: true, signal: stop })
+  else signal.addEventListener('abort', () => void prepareStop().catch(fail), { once: true, signal: stop })
   const start = async ({ run, startsUnregistered }: Controller): Promise<void> => {
     if (startsUnregistered || (await registered(stop))) await run(stop)
   }
   const running = Promise.all(services.map((run) => run(stopServices.signal).catch(fail)))
   await Promise.all(controllers.map((controller) => start(controller).catch(fail)))
-  await onStopped().catch(fail)
   stopServices.abort()
   await running
   return failures

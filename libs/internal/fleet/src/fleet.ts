@@ -252,13 +252,14 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     },
     async run(signal) {
       let isRestarting = false
-      const onStopped = async (): Promise<void> => {
+      const askRestarting = async (): Promise<boolean> => {
         isRestarting = (await options.isRestarting?.()) ?? false
+        return isRestarting
       }
       signal.addEventListener('abort', streams.close, { once: true })
       const services = [observed.run, registration.run]
       const failures = await runControllers(
-        { controllers, services, registered: registration.registered, onStopped },
+        { controllers, services, registered: registration.registered, isRestarting: askRestarting },
         signal,
       )
       workers?.close()
@@ -275,11 +276,11 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
 export function withDefaults(config: FleetConfig = {}): ControllerConfig {
   const { prefix = defaultPrefix, agentTtlSeconds = fleetDefaults.agentTtlSeconds } = config
   const { engineIntervalMs = fleetDefaults.engineIntervalMs, tokenLimit = fleetDefaults.tokenLimit } = config
-  const { isAgent = false, brake = defaultBrakePolicy, drainOnStop = false } = config
+  const { isAgent = false, servesStore = false, brake = defaultBrakePolicy, drainOnStop = false } = config
   const { rebootSlots = 1, rebootsWhenRequired = false, rebootWindow = 'always' } = config
   const reboots = { rebootSlots, rebootsWhenRequired, rebootWindow }
   const seesSlice = isAgent || config.agentView === 'slice'
-  const role = { isAgent, seesSlice, engineDisabled: seesSlice || config.engineDisabled === true }
+  const role = { isAgent, servesStore, seesSlice, engineDisabled: seesSlice || config.engineDisabled === true }
   return { ...role, ...reboots, prefix, agentTtlSeconds, engineIntervalMs, tokenLimit, brake, drainOnStop }
 }
 

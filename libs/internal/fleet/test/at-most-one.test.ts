@@ -2,7 +2,7 @@
 import { seededRandom } from '@cluster/prelude'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { sampleSeeds } from '@cluster/testing/support/sample-size'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { createKeyspace, createRegistry } from '../src/index.ts'
 
 const db = 'db.service'
@@ -10,8 +10,8 @@ const only = sleepServiceText('AtMostOne=true')
 const withLongStopTimeout = only.replace('[Service]', '[Service]\nTimeoutStopSec=30')
 
 /** A cluster whose first machine runs the unit. No machine can stop it without a kill. */
-async function running(text = only, size = 3): Promise<TestCluster> {
-  const cluster = await startCluster({ size, config: { brake: 'off' } })
+async function running(text = only, size = 3, config = {}): Promise<TestCluster> {
+  const cluster = await startCluster({ size, config: { ...config, brake: 'off' } })
   await cluster.put(db, text)
   await cluster.clock.advance(10_000)
   expect(cluster.runsOn(db)).toEqual([0])
@@ -103,6 +103,33 @@ it('a planned restart of fleetd may take as long as the cluster waits for the ma
   await machine.start()
   await cluster.clock.advance(60_000)
   expect(machine.systemd.runtimeOf(db)).toEqual(before)
+})
+
+describe('a planned restart of the machine that serves the store', () => {
+  /** The unit runs on the first machine. The second has stopped its fleetd. */
+  async function restartMember(): Promise<TestCluster> {
+    const cluster = await running(only, 3, { servesStore: true })
+    await cluster.machine(1).stopForRestart()
+    return cluster
+  }
+
+  it('leaves the unit of another machine alone', async () => {
+    await using cluster = await restartMember()
+    const before = cluster.machine(0).systemd.runtimeOf(db)
+    cluster.store.freeze()
+    await cluster.clock.advance(15_000)
+    cluster.store.thaw()
+    await cluster.machine(1).start()
+    await cluster.clock.advance(60_000)
+    expect(cluster.machine(0).systemd.runtimeOf(db)).toEqual(before)
+  })
+
+  it.each([0, 5000, 14_000, 17_000, 25_000])('causes no overlap if that machine dies %i ms later', async (delayMs) => {
+    await using cluster = await restartMember()
+    await cluster.clock.advance(delayMs)
+    await cluster.machine(0).kill()
+    expect(await places(cluster, 30_000)).toEqual(['0', '', '2'])
+  })
 })
 
 it('a fleetd that does not return from a planned restart loses the unit without an overlap', async () => {

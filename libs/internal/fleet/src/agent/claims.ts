@@ -10,12 +10,15 @@ import type { Trigger } from '@cluster/prelude'
 import { allowManyListeners, createTrigger } from '@cluster/prelude'
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 import { type AtMostOneClaim, type AtMostOneClaimOutcome, claimTtlSeconds } from '../registry/claim-writes.ts'
+import { withTimeLimit } from '../time-limit.ts'
 import type { AgentContext } from './context.ts'
 import { restartTtlSeconds } from './registration.ts'
 
 export type AtMostOneClaims = ReturnType<typeof createAtMostOneClaims>
 
 const retryMs = 500
+/** How long the store goes on serving after the announcement of a restart, so that the others can extend their claims. */
+const announceMs = 1500
 
 type Kept = {
   readonly trigger: Trigger
@@ -32,6 +35,11 @@ export function createAtMostOneClaims(context: AgentContext, onChange: () => voi
   const registry = context.registry.claims
   /** How long an `AtMostOne=true` unit may keep running after the last renewal of its lock key. */
   const fencingTimeoutMs = config.agentTtlSeconds * 1000
+  const restartMs = Math.max(restartTtlSeconds * 1000, fencingTimeoutMs)
+  /** No deadline is earlier than this, because a machine that serves the store restarts. */
+  let extendedUntilMs = Number.NEGATIVE_INFINITY
+  /** Ends the watch for such restarts. Only a machine with a claim has one. */
+  let watching: AbortController | undefined
   const all = new Map<string, Kept>()
   const loops = new Set<Promise<void>>()
   const [closing, givingUp] = [new AbortController(), new AbortController()]
@@ -48,9 +56,11 @@ export function createAtMostOneClaims(context: AgentContext, onChange: () => voi
 
   async function renew(unit: string, kept: Kept, signal: AbortSignal): Promise<void> {
     // The deadline counts from before the request, because the store cannot have started the TTL earlier.
-    const stopAtMs = clock.monotonicMs() + fencingTimeoutMs
+    const askedMs = clock.monotonicMs()
+    const lastsMs = Math.max(fencingTimeoutMs, extendedUntilMs - askedMs)
+    const stopAtMs = askedMs + lastsMs
     const { graceMs } = kept
-    const ttlSeconds = claimTtlSeconds(fencingTimeoutMs, graceMs)
+    const ttlSeconds = claimTtlSeconds(lastsMs, graceMs)
     if (kept.claim === undefined || !(await registry.renew(kept.claim, ttlSeconds, signal))) {
       kept.claim = undefined
       const claim = { ...here, unit, token: random.next().toString(36).slice(2) }
@@ -75,12 +85,11 @@ export function createAtMostOneClaims(context: AgentContext, onChange: () => voi
   /** Lets the unit run through a restart of fleetd. The cluster waits as long for the machine. */
   async function extendForRestart(unit: string, kept: Kept, signal: AbortSignal): Promise<void> {
     const { claim, graceMs } = kept
-    const lastsMs = Math.max(restartTtlSeconds * 1000, fencingTimeoutMs)
-    const stopAtMs = clock.monotonicMs() + lastsMs
+    const stopAtMs = clock.monotonicMs() + restartMs
     if (
       claim !== undefined &&
       kept.isLoaded &&
-      (await registry.renew(claim, claimTtlSeconds(lastsMs, graceMs), signal))
+      (await registry.renew(claim, claimTtlSeconds(restartMs, graceMs), signal))
     )
       await units.setFencingDeadline(unit, { stopAtMs, killAtMs: stopAtMs + graceMs })
   }
@@ -97,7 +106,9 @@ export function createAtMostOneClaims(context: AgentContext, onChange: () => voi
       let waitMs = retryMs * (0.5 + random.next() / 2)
       try {
         await renew(unit, kept, signal)
-        if (kept.claim !== undefined) waitMs = fencingTimeoutMs / 5
+        // An extended claim is not renewed early, because each other TTL would be a write to the store's log.
+        const extraMs = (kept.stopAtMs ?? 0) - clock.monotonicMs() - fencingTimeoutMs
+        if (kept.claim !== undefined) waitMs = fencingTimeoutMs / 5 + Math.max(0, extraMs)
       } catch (error) {
         if (!signal.aborted) events.claimFailed(error, { unit })
       }
@@ -109,7 +120,22 @@ export function createAtMostOneClaims(context: AgentContext, onChange: () => voi
     if (kept.claim !== undefined) await registry.release(kept.claim, givingUp.signal).catch(() => undefined)
     // Forget the unit only after its lock is released: two renewal loops would overwrite each other's key.
     all.delete(unit)
+    updateWatch()
     onChange()
+  }
+
+  function updateWatch(): void {
+    if (all.size === 0) {
+      watching?.abort()
+      watching = undefined
+    } else if (watching === undefined && !closing.signal.aborted) {
+      watching = new AbortController()
+      const extend = (): void => {
+        extendedUntilMs = clock.monotonicMs() + restartMs
+        for (const kept of all.values()) kept.trigger.notify()
+      }
+      registry.followRestarts(extend, { signal: watching.signal, clock, random }).catch(events.agentFailed)
+    }
   }
 
   return {
@@ -132,6 +158,12 @@ export function createAtMostOneClaims(context: AgentContext, onChange: () => voi
         const loop = hold(unit, kept).finally(() => loops.delete(loop))
         loops.add(loop)
       }
+      updateWatch()
+    },
+    /** Before a restart of a fleetd that serves the store: lets the units of the other machines run through it. */
+    async announceRestart(): Promise<void> {
+      const announce = (signal: AbortSignal) => registry.announceRestart(here.machine, signal).catch(() => false)
+      if (await withTimeLimit(clock, announceMs, announce)) await clock.sleep(announceMs)
     },
     /** The state of the unit's `AtMostOne=true` lock. `held` means that the unit may run on this machine now. */
     of(unit: string): AtMostOneClaimOutcome {
@@ -143,6 +175,7 @@ export function createAtMostOneClaims(context: AgentContext, onChange: () => voi
     async close(signal: AbortSignal, { isRestarting }: { readonly isRestarting: boolean }): Promise<void> {
       signal.addEventListener('abort', () => givingUp.abort(), { once: true })
       closing.abort()
+      watching?.abort()
       await Promise.all(loops)
       if (isRestarting) await Promise.all(Array.from(all, ([unit, kept]) => extendForRestart(unit, kept, signal)))
     },

@@ -75,7 +75,10 @@ export function agentControllers(shared: AgentContext): readonly Controller[] {
       // The machine is still registered here, so the engine cannot start these units elsewhere before they have stopped.
       if (config.drainOnStop && !stopAgent.signal.aborted) await drainUnits()
     },
-    prepareStop: () => handover.runIfShuttingDown(stopped.signal),
+    async prepareStop({ isRestarting }) {
+      if (isRestarting && config.servesStore) await claims.announceRestart()
+      await handover.runIfShuttingDown(stopped.signal)
+    },
     onReconfigure: agent.notify,
     close: claims.close,
   }

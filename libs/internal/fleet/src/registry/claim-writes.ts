@@ -2,7 +2,7 @@
  * Claims: lock keys for `AtMostOne=true` units. A machine writes its own key and then checks for those of others, so of
  * two concurrent attempts at least one sees the other. No machine needs the right to write another machine's key.
  */
-import type { Kv, KvEntry } from '@cluster/kv'
+import { type FollowOptions, follow, type Kv, type KvEntry } from '@cluster/kv'
 import { pauseCauseOf } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
 import { claimSecondsMax } from './keys.ts'
@@ -24,6 +24,8 @@ export type AtMostOneClaimOutcome =
 
 /** Safety margin between killing an `AtMostOne=true` unit and the expiry of its lock, against load and clock drift. */
 const marginMs = 2000
+
+const announcementTtlSeconds = 5
 
 /** The TTL of a claim: until the unit's fencing deadline, plus the time that the unit may take to stop. */
 export const claimTtlSeconds = (fencingTimeoutMs: number, graceMs: number): number =>
@@ -70,6 +72,25 @@ export function createAtMostOneClaimWrites(kv: Kv, keyspace: Keyspace) {
       // Keep a lock key that existed before this attempt, because it may still protect a running unit.
       if (own === undefined) await release(claim, signal)
       return { kind: 'taken', machine: rival }
+    },
+    /** Tells the other machines that have a claim that this one's store is about to pause. Resolves to whether any has. */
+    async announceRestart(machine: string, signal: AbortSignal): Promise<boolean> {
+      const { entries } = await kv.range(keyspace.allClaims, signal)
+      const isOfOther = (meaning: ReturnType<Keyspace['parse']>) =>
+        meaning.kind === 'claim' && meaning.machine !== machine
+      if (!entries.some(({ key }) => isOfOther(keyspace.parse(key)))) return false
+      await keys.restart(machine).put('', { ttlSeconds: announcementTtlSeconds, signal })
+      return true
+    },
+    /** Calls `onRestart` for each announcement, until the signal of the options fires. */
+    async followRestarts(onRestart: () => void, options: FollowOptions): Promise<void> {
+      let known = new Set<number>()
+      for await (const update of follow(kv, keyspace.restarts, options)) {
+        if (update.kind === 'unavailable') continue
+        const revisions = Array.from(update.entries.values(), ({ revision }) => revision)
+        if (revisions.some((revision) => !known.has(revision))) onRestart()
+        known = new Set(revisions)
+      }
     },
     /** Renews the TTL of the unit's lock key. Resolves to `false` if the key is gone. */
     renew: async (claim: AtMostOneClaim, ttlSeconds: number, signal: AbortSignal): Promise<boolean> =>

@@ -218,6 +218,8 @@ export const registryKeys = {
       only: `for a unit that is placed on it or that it has claimed, with a TTL of at most ${claimSecondsMax} s`,
     },
   },
+  /** The fleetd of a machine that serves the store to others is about to restart. They extend their claims. */
+  restart: { path: '/restarts/{machine}', codec: plainText, writers: ['agent'] },
   /** Outside `machines/`, so that a machine that leaves and returns is still cordoned. */
   cordon: {
     path: '/cordon/{machine}',
@@ -433,6 +435,7 @@ export const registryDirectories = {
   states: { path: '/states' },
   legacyUnitStates: { path: '/state' },
   allClaims: { path: '/claims' },
+  restarts: { path: '/restarts' },
   homes: { path: '/homes' },
   allDataLocations: { path: '/data-locations' },
   allUnitData: { path: '/unit-data' },
