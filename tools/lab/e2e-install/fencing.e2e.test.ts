@@ -175,3 +175,22 @@ it('when a machine whose systemd hangs is cut off, the unit ends there before an
   }
   await expectNoOverlap('ledger')
 })
+
+it('after a mistaken recovery on one member, a restart of another moves no machine to the recovered store', async () => {
+  await placeOn('m4')
+  const { length } = await readRuns('ledger', ['m4'])
+  await cluster.lab.cut('m3')
+  await untilStatus(/failure tolerance/)
+  await cluster.sh('m3', 'fleetctl cluster recover --yes')
+  await cluster.lab.restore('m3')
+  await cluster.sh(
+    'm2',
+    `mkdir -p /run/systemd/system/fleetd.service.d; cd /run/systemd/system/fleetd.service.d
+    printf '[Service]\\nExecStartPre=/bin/sleep 8\\n' > slow.conf; systemctl daemon-reload; systemctl restart fleetd`,
+  )
+  await untilStatus(/3 machines/)
+  await untilRunning('ledger', ['m4'])
+  expect(await cluster.sh('m1', 'journalctl -u fleetd -S -30s')).not.toContain('using the other members')
+  expect(await cluster.sh('m4', 'cat /var/lib/fleet/trust/store-history')).not.toContain('"generation":1')
+  expect(await readRuns('ledger', ['m4'])).toHaveLength(length)
+})
