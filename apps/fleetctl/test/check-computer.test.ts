@@ -98,6 +98,18 @@ it.each<[string, Partial<HostProbe>, string, string]>([
     'error',
     'docker0 has 172.17.0.1/16, outside 10.1.5.0/24',
   ],
+  [
+    'firewall',
+    {
+      read: async (path) =>
+        path === '/proc/net/route'
+          ? 'docker0\t0005010A\t00000000\t0001\t0\t0\t0\t00FFFFFF\nflannel0\t0000010A\t00000000\t0001\t0\t0\t0\t0000FFFF\n'
+          : 'FLANNEL_NETWORK=10.1.0.0/16\nFLANNEL_SUBNET=10.1.5.1/24\nFLANNEL_MTU=1450\nFLANNEL_IPMASQ=false\n',
+      run: async () => 'table inet t {\n\tchain f {\n\t\ttype filter hook forward priority 0; policy drop;\n\t}\n}\n',
+    },
+    'error',
+    'the firewall chain "inet t f" drops packets',
+  ],
   ['store', { ask: async () => new Error('refused') }, 'error', 'http://10.0.0.1:2379 does not answer: refused'],
   [
     'store',

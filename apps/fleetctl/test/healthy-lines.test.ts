@@ -138,7 +138,8 @@ const healthyLines: readonly HealthyLine[] = [
   },
   {
     line: /^Everything is well\.$/,
-    observation: 'all of the above, probes through the overlay, and the memory pressure that the kernel reports',
+    observation:
+      'all of the above, probes through the overlay, the forward chains, and the memory pressure that the kernel reports',
     faults: {
       'a tunnel that carries nothing': {
         cause({ agent, cluster }) {
@@ -150,6 +151,11 @@ const healthyLines: readonly HealthyLine[] = [
           agent.fleet().reconfigure({ overlay: { subnet: '10.5.4.0/24', unreached } })
         },
         code: 'overlay-unreachable',
+      },
+      'a firewall that forwards nothing to containers': {
+        cause: ({ agent }) =>
+          agent.fleet().reconfigure({ overlay: { subnet: '10.5.4.0/24', unreached: [], blockingChain: 'inet t f' } }),
+        code: 'forwarding-blocked',
       },
       'a lack of memory': {
         cause: ({ agent }) => agent.fleet().reconfigure({ memoryPressure: {} }),

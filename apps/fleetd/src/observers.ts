@@ -14,13 +14,23 @@ const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(() 
 export async function runObservers({ fleet, kv, fleetPrefix, units: { readUsage } }: Parts, signal: AbortSignal) {
   const probe = async (address: string, mtu: number) =>
     (await import('@cluster/linux-net')).probeTunnel(address, mtu, { clock }, signal)
+  const listRuleset = async () => (await import('@cluster/linux-net')).listRuleset({ clock }, signal)
   await Promise.all([
     watchMemoryPressure(
       { read, readUsage, clock, onChange: (memoryPressure) => fleet.reconfigure({ memoryPressure }) },
       signal,
     ),
     probeOverlay(
-      { kv, fleetPrefix, read, probe, clock, random, onChange: (overlay) => fleet.reconfigure({ overlay }) },
+      {
+        kv,
+        fleetPrefix,
+        read,
+        probe,
+        listRuleset,
+        clock,
+        random,
+        onChange: (overlay) => fleet.reconfigure({ overlay }),
+      },
       signal,
     ),
   ])

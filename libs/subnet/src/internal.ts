@@ -16,6 +16,13 @@ export {
 export { defaultNetworkPrefix, defaultSubnetFile, flannelDefaults } from './defaults.ts'
 export { type DeviceAddress, findBridgeOutsideSubnet } from './engine-bridge.ts'
 export {
+  type BlockingChain,
+  findBlockingChain,
+  findForwardingPath,
+  listRulesetCommand,
+  parseRouteTable,
+} from './foreign-firewall.ts'
+export {
   formatIp4,
   formatIp6,
   formatNet4,

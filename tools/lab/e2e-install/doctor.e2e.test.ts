@@ -40,6 +40,7 @@ const scenarios: Readonly<Record<HostProblemKind, Scenario | { readonly notTyped
   'clock-unsynchronized': { notTyped: 'the machines of the lab share the clock of the host' },
   'clock-skew': { notTyped: 'the machines of the lab share the clock of the host' },
   'overlay-unreachable': { notTyped: 'it needs an overlay; machine-faults.e2e.test.ts types it' },
+  'forwarding-blocked': { notTyped: 'it needs an overlay; machine-faults.e2e.test.ts types it' },
   'bridge-outside-subnet': { notTyped: 'it needs docker; e2e-cloud-config/docker-subnet.e2e.test.ts types it' },
   'docker-blocks-podman': { notTyped: 'it needs docker and podman; compose.e2e.test.ts types it' },
   'address-changed': { notTyped: 'it needs other members; members.e2e.test.ts types it' },

@@ -14,6 +14,16 @@ const eventually = (command: string, pattern: RegExp, timeoutMs = 60_000): Promi
     is: (text) => pattern.test(text),
   })
 
+async function startOverlay(): Promise<void> {
+  await cluster.sh(
+    member,
+    `kvctl set /coreos.com/network/config '{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan"}}'`,
+  )
+  for (const machine of [member, agent])
+    await cluster.sh(machine, 'echo FLANNELD_IFACE=host0 >> /etc/flanneld.env; systemctl start flanneld')
+  await eventually('flanneld check 172.30.0.12', /answer\s+ok/)
+}
+
 beforeAll(async () => {
   cluster = await openPackagedCluster({ members: 1, agents: 1 })
   await cluster.sh(
@@ -81,13 +91,7 @@ it.each([
     'lower the MTU',
   ],
 ])('status, doctor and flanneld check name a firewall that %s', async (_, rule, problem, remedy) => {
-  await cluster.sh(
-    member,
-    `kvctl set /coreos.com/network/config '{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan"}}'`,
-  )
-  for (const machine of [member, agent])
-    await cluster.sh(machine, 'echo FLANNELD_IFACE=host0 >> /etc/flanneld.env; systemctl start flanneld')
-  await eventually('flanneld check 172.30.0.12', /answer\s+ok/)
+  await startOverlay()
   await cluster.sh(
     agent,
     `nft add table fault; nft 'add chain fault in { type filter hook input priority -10; }'; nft add rule fault in ${rule}`,
@@ -98,6 +102,36 @@ it.each([
   expect(await cluster.sh(host.replace('node', 'm'), `! ${command} 2>&1`)).toContain(remedy)
   await cluster.sh(agent, 'nft delete table fault')
   await eventually('fleetctl status', /is well/)
+})
+
+it('status, doctor and flanneld check name a firewall that forwards nothing to containers', async () => {
+  await startOverlay()
+  const container = await cluster.sh(
+    agent,
+    `. /run/flannel/subnet.env; address=\${FLANNEL_SUBNET%.*}.2; echo 1 > /proc/sys/net/ipv4/ip_forward
+    ip link add overlay0 up mtu $FLANNEL_MTU type bridge; ip address add $FLANNEL_SUBNET dev overlay0
+    ip netns add box; ip link add box up master overlay0 type veth peer eth0 netns box
+    ip -n box address add $address/24 dev eth0; ip -n box link set eth0 up
+    ip -n box route add default via \${FLANNEL_SUBNET%/*}; echo $address`,
+  )
+  const check = `flanneld check ${container.trim()}`
+  await eventually(check, /container\s+ok/)
+  await cluster.sh(
+    agent,
+    `nft add table inet fault; nft 'add chain inet fault pass { type filter hook forward priority 0; policy drop; }'
+    nft add rule inet fault pass ct state established,related accept`,
+  )
+  const [, onAgent = ''] = /there, run: (.*)/.exec(await eventually(check, /stop at container/)) ?? []
+  await eventually(
+    'fleetctl status',
+    /containers on node2: its firewall chain "inet fault pass".*on node2: fleetctl doctor/s,
+  )
+  const [remedy = 'false'] = /nft insert .*/.exec(await cluster.sh(agent, '! fleetctl doctor 2>&1')) ?? []
+  expect(await cluster.sh(agent, `! ${onAgent} 2>&1`)).toContain(remedy)
+  await cluster.sh(agent, remedy)
+  await eventually(check, /container\s+ok/)
+  await eventually('fleetctl status', /is well/)
+  await cluster.sh(agent, 'nft delete table inet fault')
 })
 
 it('status names an agent whose systemd hangs, and its units move', async () => {

@@ -14,7 +14,8 @@ export const checkCommand: Command<FlanneldCommandContext> = defineCommand({
   description:
     'PEER is the subnet of a machine, an address in it, or its public address.\n' +
     'Checks lease, bridge of docker or podman, link, route, neighbour, forwarding entry, firewall and MTU, in this\n' +
-    'order. Then sends packets through the tunnel, and looks for dropped ones. Exits with 1 if a hop is broken.',
+    'order. Then sends packets to the machine and to the address, and looks for dropped ones.\n' +
+    'Exits with 1 if a hop is broken.',
   examples: [{ line: 'flanneld check 10.5.34.2', about: 'Why can a container not be reached?' }],
   flags: { output: outputFlag, ...interfaceAndFirewallFlags },
   argsMax: 1,

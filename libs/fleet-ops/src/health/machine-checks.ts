@@ -128,11 +128,17 @@ export const staleMachineProblems = (
   })
 }
 
-/** Pairs of machines between which a probe of the overlay has failed. */
-export const overlayProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] =>
-  findBrokenTunnels(knownMachines).map((tunnel) =>
+/** Pairs of machines between which a probe of the overlay has failed, and machines that do not forward its packets. */
+export const overlayProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] => [
+  ...findBrokenTunnels(knownMachines).map((tunnel) =>
     machineProblem({ code: 'overlay-unreachable', about: tunnel.from, tunnel }),
-  )
+  ),
+  ...knownMachines.flatMap(({ id, overlay }) =>
+    overlay?.blockingChain
+      ? machineProblem({ code: 'forwarding-blocked', about: id, chain: overlay.blockingChain })
+      : [],
+  ),
+]
 
 /** Machines whose processes stall for lack of memory. */
 export const memoryProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] =>

@@ -236,6 +236,10 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
       const { message, cause, command } = describeBrokenTunnel(found.tunnel)
       return problemText('unreachable', message, { text: `on ${id}`, command }, cause)
     }
+    case 'forwarding-blocked': {
+      const message = `other machines cannot reach the containers on ${id}: its firewall chain "${found.chain}" drops the packets`
+      return problemText('unreachable', message, { text: `on ${id}`, command: 'fleetctl doctor' })
+    }
     case 'memory-pressure': {
       const { largest } = found
       const culprit = largest

@@ -99,6 +99,7 @@ export type MachineFinding =
   | About<'stale', { units: readonly string[] }>
   | About<'cannot-run-units', { fault: MachineFault; units: readonly string[] }>
   | About<'overlay-unreachable', { tunnel: BrokenTunnel }>
+  | About<'forwarding-blocked', { chain: string }>
   | About<'memory-pressure', MemoryPressure>
   | About<'duplicate-id', { holderIp: string | undefined; otherIp: string }>
   | About<'reboot-failed', { detail: string }>

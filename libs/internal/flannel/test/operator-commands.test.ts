@@ -5,6 +5,7 @@ import { createModelKernel } from '@cluster/testing/model-kernel'
 import { beforeEach, describe, expect, it } from 'vitest'
 import {
   checkPeer,
+  checkPeerAndPacketDrops,
   createMemorySubnetFile,
   FlannelError,
   planDaemonStart,
@@ -131,6 +132,7 @@ describe('check names the first broken hop', () => {
     expect(hop?.remedy === undefined).toBe(broken === undefined)
     expect(report.hops.map(({ name }) => name)).toEqual([
       ...['lease', 'bridge', 'link', 'route', 'neighbour', 'forwarding', 'firewall', 'mtu', 'arrival', 'answer'],
+      'container',
     ])
     // The same without the daemon.
     await machine.stop()
@@ -154,7 +156,7 @@ describe('check names the first broken hop', () => {
     await network.clock.advance(1000)
     const report = await machine.flannel.check('10.5.240.7')
     expect(report.broken).toBe('arrival')
-    expect(report.hops.at(-2)).toEqual({ name: 'arrival', state: 'broken', found, remedy })
+    expect(report.hops.at(-3)).toEqual({ name: 'arrival', state: 'broken', found, remedy })
   })
 
   it.each([
@@ -166,7 +168,33 @@ describe('check names the first broken hop', () => {
     })
     await network.clock.advance(1000)
     const { broken, hops } = await machine.flannel.check('10.5.240.7')
-    expect([broken, hops.at(-1)?.remedy]).toEqual(['answer', expect.stringContaining(remedy)])
+    expect([broken, hops.at(-2)?.remedy]).toEqual(['answer', expect.stringContaining(remedy)])
+  })
+
+  it.each([
+    ['10.5.240.7', 'broken'],
+    ['10.5.240.8', 'ok'],
+    ['10.5.240.0/24', 'skipped'],
+    ['10.78.0.40', 'skipped'],
+  ])('where the peer answers but one container does not, the last hop to %s is %s', async (peer, state) => {
+    const kernel = createModelKernel({ initial: bareMachine('10.78.0.11') })
+    const machine = network.start('10.78.0.11', {
+      kernel: { ...kernel, probeTunnel: async (address) => (address === '10.5.240.7' ? 'silent' : 'answered') },
+    })
+    await network.clock.advance(1000)
+    expect((await machine.flannel.check(peer)).hops.slice(-2)).toMatchObject([{ state: 'ok' }, { state }])
+  })
+
+  it("another program's chain that drops forwarded packets", async () => {
+    const machine = network.start('10.78.0.11', { config: { masquerade: true } })
+    await network.clock.advance(1000)
+    const overlay = await readOverlay(readingOf(machine), never)
+    const routes = [...overlay.observed.routes, { destination: overlay.filter.wanted.subnet, device: 'docker0' }]
+    const ruleset = 'table inet t {\n\tchain f {\n\t\ttype filter hook forward priority 0; policy drop;\n\t}\n}\n'
+    const kernel = { ...machine.kernel, filter: { ...machine.kernel.filter, listRuleset: async () => ruleset } }
+    const withBridge = { ...overlay, observed: { ...overlay.observed, routes } }
+    const { hops } = await checkPeerAndPacketDrops(withBridge, '10.78.0.40', kernel)
+    expect(hops.find(({ state }) => state === 'broken')?.remedy).toContain('nft insert rule inet t f')
   })
 
   it('the rules removed', async () => {

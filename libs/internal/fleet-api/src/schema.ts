@@ -377,6 +377,10 @@ export const machineFault = wireObject({
 export type MachineFault = DecodedValue<typeof machineFault>
 
 export const machineOverlay = wireObject({
+  blockingChain: withOpenApiDescription(
+    'Family, table and name of a firewall chain that drops the packets for its containers',
+    optionalString,
+  ),
   subnet: v.string(),
   unreached: withOpenApiDescription(
     'Subnets from whose machines a probe has not come back through the tunnel, with its UDP port and the size that failed',

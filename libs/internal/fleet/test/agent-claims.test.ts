@@ -55,7 +55,8 @@ const machine = {
   own: `metadata hostName capabilities.DISABLE_ENGINE seesSlice shutdown stale capacity bootId rebootRefusal
     recipient clusterVersion fault.cause fault.isLasting`,
   shown: `version agent overlayNeedsIpv4 unreached.member unreached.port fault.detail memoryPressure.largest.bytes
-    memoryPressure.largest.unit overlay.subnet overlay.unreached.port overlay.unreached.size overlay.unreached.subnet`,
+    memoryPressure.largest.unit overlay.subnet overlay.unreached.port overlay.unreached.size overlay.unreached.subnet
+    overlay.blockingChain`,
 }
 const running = { loadState: 'loaded', activeState: 'active', subState: 'running', report: { ports: { auto: 20_000 } } }
 

@@ -5,6 +5,7 @@
  */
 export { LinuxNetError, type LinuxNetErrorCode } from './errors.ts'
 export { type FindInterfaceOptions, findExternalInterface } from './find-external-interface.ts'
+export { listRuleset } from './kernel-filter.ts'
 export { type IprouteAdapterOptions, openIprouteAdapter } from './open-kernel.ts'
 export { probeTunnel } from './probe-tunnel.ts'
 export type { ProgramExecOptions } from './run-program.ts'

@@ -14,8 +14,15 @@ import {
   planFirewallChanges,
   usesIptables,
 } from '@cluster/net-state'
+import { listRulesetCommand } from '@cluster/subnet/internal'
 import { ignoreErrorCodes, LinuxNetError, type LinuxNetErrorCode, permissionHint } from './errors.ts'
 import { type ProgramExecOptions, type RunProgramOptions, runProgram } from './run-program.ts'
+
+/** The rules of all programs, as nft lists them; empty if nft is missing or fails. */
+export async function listRuleset(host: ProgramExecOptions, signal?: AbortSignal): Promise<string> {
+  const outcome = await ignoreErrorCodes(missing, runProgram(listRulesetCommand, host, { signal }))
+  return outcome?.status === 0 ? outcome.stdout : ''
+}
 
 /** The packet filter of this machine. */
 export class HostPacketFilter implements KernelPacketFilter {
@@ -46,6 +53,10 @@ export class HostPacketFilter implements KernelPacketFilter {
   async observe(network: string, signal?: AbortSignal): Promise<ObservedFirewallRules> {
     const mode = await this.mode(signal)
     return { mode, lines: await this.#lines(mode, network, signal) }
+  }
+
+  listRuleset(signal?: AbortSignal): Promise<string> {
+    return listRuleset(this.#host, signal)
   }
 
   async sync(filter: OverlayFirewallConfig, signal?: AbortSignal): Promise<readonly string[]> {

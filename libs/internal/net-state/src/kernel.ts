@@ -66,6 +66,8 @@ export interface KernelPacketFilter {
   mode(signal?: AbortSignal): Promise<FirewallBackend>
   /** Reads the current rules of one network. */
   observe(network: string, signal?: AbortSignal): Promise<ObservedFirewallRules>
+  /** The rules of all programs, as nft lists them; empty if nft is missing or fails. */
+  listRuleset(signal?: AbortSignal): Promise<string>
   /**
    * Corrects the rules of one network in one transaction.
    * @returns the missing and surplus lines; empty if the rules were already correct
@@ -97,7 +99,7 @@ export interface Kernel extends Handle {
   changes(signal: AbortSignal): AsyncIterable<KernelChange>
   /** Counts dropped incoming packets for one second; `undefined` if this host cannot report them. */
   watchDrops(signal?: AbortSignal): Promise<PacketDrops | undefined>
-  /** Sends a small packet and one of `mtu` bytes to a peer's end of the tunnel; `undefined` if this host cannot. */
+  /** Sends a small packet and one of `mtu` bytes to an address in the overlay; `undefined` if this host cannot. */
   probeTunnel(address: string, mtu: number, signal?: AbortSignal): Promise<TunnelProbe | undefined>
   /** Deletes all devices, addresses, routes, neighbours, FDB entries and firewall rules that `ownership` selects. */
   removeAll(ownership: OwnershipRules, signal?: AbortSignal): Promise<readonly CommandFailure[]>

@@ -78,6 +78,7 @@ export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel
       const wanted = filters.get(name)
       return { mode, lines: wanted === undefined ? [] : desiredFirewallRules(wanted, mode) }
     },
+    listRuleset: async () => '',
     sync: async (wanted) => {
       const { differences } = planFirewallChanges(wanted, await filter.observe(wanted.network))
       filters.set(wanted.network, wanted)

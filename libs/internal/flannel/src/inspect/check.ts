@@ -2,7 +2,13 @@
 
 import type { Kernel, Route } from '@cluster/net-state'
 import { parseIp4 } from '@cluster/subnet'
-import { findBridgeOutsideSubnet, net4Contains, parseNet4 } from '@cluster/subnet/internal'
+import {
+  findBlockingChain,
+  findBridgeOutsideSubnet,
+  findForwardingPath,
+  net4Contains,
+  parseNet4,
+} from '@cluster/subnet/internal'
 import { FlannelError } from '../errors.ts'
 import { formatRoute } from '../kernel/kernel-reconciler.ts'
 import type { PeerDecision } from '../peers/evaluate-lease.ts'
@@ -20,6 +26,7 @@ const hopChecks = {
   mtu: checkMtu,
   arrival: checkArrival,
   answer: checkAnswer,
+  container: checkContainer,
 }
 const hopNames = Object.keys(hopChecks) as readonly PathCheckStepName[]
 
@@ -57,24 +64,34 @@ const skipped = (found: string): Finding => ({ state: 'skipped', found })
 const comesBack = 'a running flanneld restores this within ten seconds; check that it runs, and its log'
 
 /**
- * Runs `checkPeer`. If that passes, it sends packets through the tunnel, and watches the kernel's drop counters meanwhile.
+ * Runs `checkPeer`. If that passes, it sends packets to the peer and to the container that `peer` names, watches the
+ * kernel's drop counters meanwhile, and reads the firewall rules of other programs.
  * @throws FlannelError `flannel/unknown-peer`, or an error of the kernel port
  */
 export async function checkPeerAndPacketDrops(
   overlay: OverlaySnapshot,
   peer: string,
-  kernel: Pick<Kernel, 'watchDrops' | 'probeTunnel'>,
+  kernel: Pick<Kernel, 'watchDrops' | 'probeTunnel' | 'filter'>,
   signal?: AbortSignal,
 ): Promise<PeerCheckReport> {
   const report = checkPeer(overlay, peer)
   const decision = findPeer(overlay.decisions, peer)
   if (report.broken !== undefined || decision.kind !== 'peer') return report
   const { backend, external } = overlay.local
-  const [drops, probe] = await Promise.all([
+  const send = (address: string) => kernel.probeTunnel(address, backend.mtu(external.mtu), signal)
+  const [drops, ruleset, probe, answer] = await Promise.all([
     kernel.watchDrops(signal),
-    backend.tunnel && kernel.probeTunnel(decision.peer.gateway, backend.mtu(external.mtu), signal),
+    kernel.filter.listRuleset(signal),
+    backend.tunnel && send(decision.peer.gateway),
+    isContainerAddress(peer, decision) ? send(peer) : undefined,
   ])
-  return checkPeer({ ...overlay, drops, probe }, peer)
+  return checkPeer({ ...overlay, drops, ruleset, probe, container: answer && { address: peer, probe: answer } }, peer)
+}
+
+/** The first address of a subnet belongs to the machine itself. */
+function isContainerAddress(text: string, { lease }: PeerDecision): boolean {
+  const [ip, subnet] = [parseIp4(text), lease.subnet.v4]
+  return ip !== undefined && subnet !== undefined && ip !== subnet.ip && net4Contains(subnet, ip)
 }
 
 /**
@@ -176,10 +193,13 @@ function checkForwarding({ local, observed }: OverlaySnapshot, { peer }: Accepte
   return broken(`${peer.mac ?? '?'} ${at}, but its lease says ${peer.publicIp}`, comesBack)
 }
 
-function checkFirewall({ filter }: OverlaySnapshot): Finding {
+function checkFirewall({ local, observed, filter, ruleset = '' }: OverlaySnapshot): Finding {
   const [first, ...others] = diffFirewallRules(filter)
   if (first !== undefined)
     return broken(`${first}${others.length === 0 ? '' : ` and ${others.length} more`}`, comesBack)
+  const path = findForwardingPath({ network: local.network, subnet: local.own }, observed.routes)
+  const blocking = path && findBlockingChain(path, ruleset)
+  if (blocking !== undefined) return broken(blocking.message, blocking.remedy)
   return fine(`${filter.observed.lines.length} lines in ${filter.observed.mode}`)
 }
 
@@ -238,6 +258,16 @@ function checkAnswer({ local: { backend, external }, probe }: OverlaySnapshot, {
         `open UDP port ${backend.tunnel.port} to and from ${peer.publicIp}, and check that the overlay runs there`,
       )
   }
+}
+
+/** The peer answers for itself without forwarding, so only this hop passes its forward chains and its bridge. */
+function checkContainer({ local, container }: OverlaySnapshot, { peer }: AcceptedPeer): Finding {
+  if (container === undefined) return skipped("no packet was sent to a container; name a container's address for that")
+  if (container.probe !== 'silent') return fine(`${container.address} has answered`)
+  return broken(
+    `${container.address} does not answer`,
+    `if a container has that address, the firewall of ${peer.publicIp} likely does not forward to it; there, run: flanneld check ${local.external.publicIp}`,
+  )
 }
 
 function covers(route: Route, subnet: string): boolean {

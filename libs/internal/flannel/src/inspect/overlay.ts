@@ -28,6 +28,10 @@ export type OverlaySnapshot = {
   readonly drops?: PacketDrops | undefined
   /** What came back from the peer that is checked; absent if nothing was sent. */
   readonly probe?: TunnelProbe | undefined
+  /** What came back from the container that is checked; absent if nothing was sent. */
+  readonly container?: { readonly address: string; readonly probe: TunnelProbe } | undefined
+  /** The firewall rules of all programs; absent if not read. */
+  readonly ruleset?: string | undefined
 }
 
 /** The desired kernel state. */

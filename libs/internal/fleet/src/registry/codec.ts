@@ -285,6 +285,7 @@ export const machineSchema = caseInsensitiveObjectSchema({
   overlay: absentIfInvalid(
     v.object({
       subnet: subnetSchema,
+      blockingChain: v.optional(sanitizedLineSchema),
       unreached: v.pipe(v.array(unreachedSubnetSchema), v.maxLength(unreachedSubnetsMax)),
     }),
   ),

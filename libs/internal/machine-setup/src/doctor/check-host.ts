@@ -4,7 +4,15 @@ import { dirname } from 'node:path'
 import { defaultConfigFile, describeBrokenTunnel, isFleetApiError } from '@cluster/fleet-api'
 import { pluralize } from '@cluster/fleet-ops/internal'
 import { isClusterError } from '@cluster/prelude'
-import { defaultSubnetFile, findBridgeOutsideSubnet, parseSubnetEnv } from '@cluster/subnet/internal'
+import {
+  defaultSubnetFile,
+  findBlockingChain,
+  findBridgeOutsideSubnet,
+  findForwardingPath,
+  listRulesetCommand,
+  parseRouteTable,
+  parseSubnetEnv,
+} from '@cluster/subnet/internal'
 import { kvdDataDirectory } from '../layout.ts'
 import { checkNameServer } from './check-name-server.ts'
 import { checkNetwork, enableNtpCommand } from './check-network.ts'
@@ -22,6 +30,7 @@ export async function checkHost(probe: HostProbe): Promise<readonly HostCheckRes
     checkDisk,
     checkOverlay,
     checkTunnels,
+    checkOverlayForwarding,
     checkForwarding,
     checkTrustFiles,
     checkOwnStore,
@@ -114,6 +123,15 @@ async function checkOverlay({ read, run }: HostProbe): Promise<readonly HostChec
   const problem = findBridgeOutsideSubnet(subnet, addresses)
   if (problem === undefined) return [resultsAbout('overlay').good('no container engine needs to move into the overlay')]
   return [resultsAbout('overlay').error('bridge-outside-subnet', problem.message, problem.remedy)]
+}
+
+async function checkOverlayForwarding({ read, run }: HostProbe): Promise<readonly HostCheckResult[]> {
+  const env = parseSubnetEnv((await read(defaultSubnetFile)) ?? '')
+  const { network, subnet } = env.ok ? env.value : {}
+  const routes = parseRouteTable((await read('/proc/net/route')) ?? '')
+  const path = network && subnet && findForwardingPath({ network, subnet }, routes)
+  const blocking = path && findBlockingChain(path, (await run(...listRulesetCommand)) ?? '')
+  return blocking ? [resultsAbout('firewall').error('forwarding-blocked', blocking.message, blocking.remedy)] : []
 }
 
 /** Docker sets the policy of FORWARD to DROP in iptables, and podman's rules in nftables cannot override that. */

@@ -27,6 +27,7 @@ export type HostProblemKind =
   | 'disk-full'
   | 'bridge-outside-subnet'
   | 'overlay-unreachable'
+  | 'forwarding-blocked'
   | 'docker-blocks-podman'
   | 'not-root'
   | 'port-taken'
