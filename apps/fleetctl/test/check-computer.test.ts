@@ -75,6 +75,8 @@ it("doctor on a member asks its etcd with etcd's credentials, not with the clust
 
 it.each<[string, Partial<HostProbe>, string, string]>([
   ['systemd', { run: async () => undefined }, 'error', 'systemd does not run here'],
+  ['systemd', { run: async () => undefined, read: async () => 'systemd\n' }, 'error', 'systemd does not answer'],
+  ['systemd', { run: async () => 'offline\n', read: async () => 'systemd\n' }, 'error', 'systemd does not run here'],
   ['systemd', { run: async () => 'degraded\n' }, 'warning', 'some units of this machine have failed'],
   ['systemd', { run: async () => 'starting\n' }, 'warning', 'its state is "starting"'],
   ['cgroups', { read: async () => undefined }, 'warning', 'old cgroup hierarchies'],

@@ -66,6 +66,7 @@ const scenarios: Readonly<Record<HostProblemKind, Scenario | { readonly notTyped
     script: `echo '$1' >> ${conf}; PATH=/run/shim:$PATH fleetctl doctor`,
     result: /^good +units run as plain processes/,
   },
+  'systemd-silent': { notTyped: 'it is the remedy of status for the same fault, and only shows the log' },
   'systemd-busy': { cause: systemctlSays('starting'), prefix: 'PATH=/run/shim:$PATH', hint: /.*/, result: /jobs/ },
   'failed-units': {
     cause: 'systemd-run --wait --unit broken /bin/false || true',

@@ -140,6 +140,7 @@ it('status names an agent whose systemd hangs, and its units move', async () => 
   process.kill(pid, 'SIGSTOP')
   try {
     await eventually('fleetctl status', /node2 cannot run units: its systemd does not answer/)
+    expect(await cluster.sh(agent, '! fleetctl doctor 2>&1')).toContain('systemd does not answer')
     await eventually('systemctl is-active web', /^active/, 150_000)
   } finally {
     process.kill(pid, 'SIGCONT')

@@ -52,6 +52,10 @@ async function checkSystemd({ run, read, parseConfig }: HostProbe): Promise<Host
     const message = `systemd is not done: its state is "${state}"`
     return systemd.warning('systemd-busy', message, 'systemctl list-jobs')
   }
+  if (state !== 'offline' && (await read('/proc/1/comm'))?.trim() === 'systemd') {
+    const message = 'systemd does not answer, so this machine cannot run units'
+    return systemd.error('systemd-silent', message, 'journalctl -u fleetd -n 50')
+  }
   const hint = 'units run as plain processes there: unit_manager = process in fleet.conf'
   return systemd.error('no-systemd', `systemd does not run here (${state || 'no answer'})`, hint)
 }

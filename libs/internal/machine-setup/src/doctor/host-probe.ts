@@ -6,6 +6,7 @@ import type { BrokenTunnel } from '@cluster/fleet-api'
 /** What can be wrong. tools/lab/e2e-install/doctor.e2e.test.ts types the remedy of each kind. */
 export type HostProblemKind =
   | 'no-systemd'
+  | 'systemd-silent'
   | 'systemd-busy'
   | 'failed-units'
   | 'cgroups-v1'
