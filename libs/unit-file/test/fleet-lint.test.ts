@@ -197,3 +197,13 @@ describe('UF120: ordering after docker.service', () => {
     expect(found('UF120', [unit('p.service', '[Service]', 'ExecStart=/usr/bin/podman run web')])).toEqual([])
   })
 })
+
+it.each([
+  ['ExecStart=systemd-run --scope /bin/db', 1],
+  ['ExecStart=-/usr/bin/systemd-run --wait /bin/db', 1],
+  ["ExecStartPre=/bin/sh -c 'cd /; exec systemd-run /bin/db'", 1],
+  ['ExecStart=/opt/systemd-run/db --log systemd-run.log', 0],
+  ['ExecStart=/bin/not-systemd-run', 0],
+])('AtMostOne= cannot kill what systemd-run starts: %s', (line, count) => {
+  expect(found('UF130', [unit('db.service', '[Service]', line, '[X-Fleet]', 'AtMostOne=true')])).toHaveLength(count)
+})

@@ -95,6 +95,9 @@ function* sizes(unit: LintedUnit): Iterable<RuleFinding> {
   }
 }
 
+/** Also with a path, with one of systemd's prefixes, or in a shell script. */
+const callsSystemdRun = /(?<![\w.]-?)systemd-run(?![\w./-])/
+
 function* atMostOne(unit: LintedUnit): Iterable<RuleFinding> {
   const name = unit.loadedName ?? unit.name
   const setting = requirementsIn(unit).findLast(({ block }) => block.key === 'AtMostOne')
@@ -120,6 +123,15 @@ function* atMostOne(unit: LintedUnit): Iterable<RuleFinding> {
     }
   }
   for (const command of unit.assignments.filter(({ key }) => key.startsWith('ExecStart'))) {
+    if (callsSystemdRun.test(command.value)) {
+      const message = 'AtMostOne= cannot kill what systemd-run starts, because that runs in another unit'
+      yield {
+        id: 'UF130',
+        ...valueLocation(command),
+        message,
+        remedy: 'run the program directly, with its settings in [Service]',
+      }
+    }
     const outside = findContainerRunCommands(command.value).filter(
       (run) => containerRunOptionValue(run, 'cgroups') !== 'split',
     )
