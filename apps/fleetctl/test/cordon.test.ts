@@ -70,6 +70,15 @@ describe('cordon and uncordon', () => {
     )
   })
 
+  it('uncordon says that a machine which cannot run units still gets none', async () => {
+    const world = await runningWorld()
+    world.cluster.machine(1).systemd.hang()
+    await advance(world, 30_000)
+    expect((await fleetctlIn(world, ['uncordon', '1a', '2b'])).stdout).toBe(
+      'Machine m1 uncordoned\nMachine m2 uncordoned, but it gets no units while it cannot run them: see "fleetctl status"\n',
+    )
+  })
+
   it('change nothing if one machine is unknown, and uncordon a machine that is down', async () => {
     const world = await runningWorld()
     const wrong = await fleetctlIn(world, ['cordon', '1a', 'nobody'])

@@ -38,7 +38,9 @@ export const defineCordonCommand = (verb: 'cordon' | 'uncordon', remark: string,
         for (const id of ids) {
           await (verb === 'cordon' ? fleet.cordon({ machineId: id, drain: false }, signal) : fleet.uncordon(id, signal))
           changed.push({ machine: id, cordon: verb === 'cordon' ? 'cordoned' : null })
-          if (flags.output !== 'json') io.stdout.write(`Machine ${machineLabel(id, known)} ${verb}ed\n`)
+          const isStillOut = verb === 'uncordon' && known.get(id)?.fault !== undefined
+          const caveat = isStillOut ? ', but it gets no units while it cannot run them: see "fleetctl status"' : ''
+          if (flags.output !== 'json') io.stdout.write(`Machine ${machineLabel(id, known)} ${verb}ed${caveat}\n`)
         }
       } catch (error) {
         const left = ids.slice(changed.length).map((id) => machineLabel(id, known))
