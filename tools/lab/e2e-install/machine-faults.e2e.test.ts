@@ -104,6 +104,26 @@ it.each([
   await eventually('fleetctl status', /is well/)
 })
 
+it('the remedy of flanneld check ends the alarm on a machine that drops all other input', async () => {
+  await startOverlay()
+  await cluster.sh(
+    agent,
+    `nft add table inet fault; nft 'add chain inet fault in { type filter hook input priority 0; }'
+    for rule in 'iif lo' 'meta l4proto tcp' 'udp dport 8472'; do nft add rule inet fault in $rule accept; done
+    nft 'add chain inet fault in { policy drop; }'`,
+  )
+  await eventually('fleetctl status', /drops that port or the probes/)
+  const remedy = /ICMP and UDP port (\d+) to ([\d./]+)/
+  const [, port, network] = remedy.exec(await eventually('flanneld check 172.30.0.12', remedy)) ?? []
+  await cluster.sh(
+    agent,
+    `for rule in 'ip protocol icmp' 'udp dport ${port}'; do nft add rule inet fault in ip saddr ${network} $rule accept; done`,
+  )
+  await cluster.sh(member, 'flanneld check 172.30.0.12')
+  await eventually('fleetctl status', /is well/)
+  await cluster.sh(agent, 'nft delete table inet fault')
+})
+
 it('status, doctor and flanneld check name a firewall that forwards nothing to containers', async () => {
   await startOverlay()
   const container = await cluster.sh(

@@ -160,7 +160,7 @@ describe('check names the first broken hop', () => {
   })
 
   it.each([
-    ['silent', 'open UDP port 8472'],
+    ['silent', 'open UDP port 8472 to the other, and for the probe, ICMP and UDP port 33434 to 10.5.0.0/16'],
     ['only-small', 'lower the MTU of eth0'],
   ] as const)('a tunnel that is %s is broken, although all is configured', async (tunnel, remedy) => {
     const machine = network.start('10.78.0.11', {

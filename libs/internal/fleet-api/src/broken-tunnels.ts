@@ -30,5 +30,9 @@ export function describeBrokenTunnel({ from, to, port, size, subnet }: BrokenTun
     return { message, cause: 'the MTU between them is likely lower than that of their interfaces', command }
   }
   const message = `${from} cannot reach ${to} through the overlay (UDP port ${port})`
-  return { message, cause: `a firewall likely drops that port, or the overlay does not run on ${to}`, command }
+  return {
+    message,
+    cause: `a firewall likely drops that port or the probes inside the tunnel, or the overlay does not run on ${to}`,
+    command,
+  }
 }

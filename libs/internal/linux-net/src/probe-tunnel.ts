@@ -4,11 +4,10 @@
  */
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import type { TunnelProbe } from '@cluster/net-state'
+import { probePort, type TunnelProbe } from '@cluster/net-state'
 import { errnoOf } from '@cluster/prelude'
 import { type ProgramExecOptions, runProgram } from './run-program.ts'
 
-const closedPort = 33_434
 /** The headers of IPv4, and of UDP or ICMP. */
 const headerBytes = 28
 /** Linux sends one "port unreachable" per second to each address, after a burst. */
@@ -33,7 +32,7 @@ async function isRefused(address: string, payloadBytes: number, { clock }: Progr
   const note = (error: unknown): void => void (errnoOf(error) === 'ECONNREFUSED' && refusal.abort())
   const ended = signal === undefined ? refusal.signal : AbortSignal.any([signal, refusal.signal])
   try {
-    socket.on('error', note).connect(closedPort, address)
+    socket.on('error', note).connect(probePort, address)
     await once(socket, 'connect')
     for (let left = attempts.count; left > 0 && !ended.aborted; left--) {
       socket.send(Buffer.alloc(payloadBytes), note)

@@ -29,6 +29,7 @@ export type {
   RouteLookup,
   TunnelProbe,
 } from './kernel.ts'
+export { probePort } from './kernel.ts'
 export { SimulatedNetworkStack } from './model-network.ts'
 export {
   type Address,

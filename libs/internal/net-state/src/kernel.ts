@@ -37,6 +37,9 @@ export type CommandFailure = {
 /** Whether a small packet and one of the full size came back from the other end of a tunnel. */
 export type TunnelProbe = 'answered' | 'only-small' | 'silent'
 
+/** The closed UDP port to which a probe is sent, as in traceroute. The answer is an ICMP error. */
+export const probePort = 33_434
+
 /** Counts of incoming packets that the kernel dropped silently. */
 export type PacketDrops = {
   /** UDP and TCP packets with a wrong checksum, including tunnelled ones. */

@@ -1,11 +1,12 @@
 /** Checks each hop of the path to a peer, and finds the first broken one. Pure. */
 
-import type { Kernel, Route } from '@cluster/net-state'
+import { type Kernel, probePort, type Route } from '@cluster/net-state'
 import { parseIp4 } from '@cluster/subnet'
 import {
   findBlockingChain,
   findBridgeOutsideSubnet,
   findForwardingPath,
+  formatNet4,
   net4Contains,
   parseNet4,
 } from '@cluster/subnet/internal'
@@ -239,7 +240,10 @@ function checkArrival({ local, drops }: OverlaySnapshot): Finding {
   return fine('no packets were dropped within a second')
 }
 
-function checkAnswer({ local: { backend, external }, probe }: OverlaySnapshot, { peer }: AcceptedPeer): Finding {
+function checkAnswer(
+  { local: { backend, external, network }, probe }: OverlaySnapshot,
+  { peer }: AcceptedPeer,
+): Finding {
   if (backend.tunnel === undefined) return skipped('there is no tunnel')
   const mtu = backend.mtu(external.mtu)
   switch (probe) {
@@ -255,7 +259,7 @@ function checkAnswer({ local: { backend, external }, probe }: OverlaySnapshot, {
     case 'silent':
       return broken(
         `${peer.gateway} does not answer`,
-        `open UDP port ${backend.tunnel.port} to and from ${peer.publicIp}, and check that the overlay runs there`,
+        `check that the overlay runs on ${peer.publicIp}. On both machines, open UDP port ${backend.tunnel.port} to the other, and for the probe, ICMP and UDP port ${probePort} to ${formatNet4(network)}`,
       )
   }
 }
