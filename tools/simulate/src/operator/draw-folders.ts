@@ -246,7 +246,7 @@ function folderWithBackups(draw: Draw): Folder {
 
 /** Most schedules never elapse in a run, which keeps it cheap. */
 const backupSettings = ({ pick, maybe }: Draw): string =>
-  `Backup=${pick('daily', 'daily', '*:*:7/45')} BackupPauseSec=${pick(10, 20, 60)} ${maybe(0.25, 'BackupMode=live', 'BackupMode=live BackupCommand=copy')}`
+  `Backup=${pick('daily', 'daily', '*:*:7')} BackupPauseSec=${pick(10, 20, 60)} ${maybe(0.25, 'BackupMode=live', 'BackupMode=live BackupCommand=copy')}`
 
 /** Whether a file has had `Backup=` from the beginning. */
 export const hasBackup = ({ settings }: UnitFile): boolean => settings.includes('Backup=')
