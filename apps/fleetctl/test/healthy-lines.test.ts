@@ -139,7 +139,7 @@ const healthyLines: readonly HealthyLine[] = [
   {
     line: /^Everything is well\.$/,
     observation:
-      'all of the above, probes through the overlay, the forward chains, and the memory pressure that the kernel reports',
+      'all of the above, probes through the overlay, the forward chains, the control groups of ended services, and the memory pressure that the kernel reports',
     faults: {
       'a tunnel that carries nothing': {
         cause({ agent, cluster }) {
@@ -156,6 +156,10 @@ const healthyLines: readonly HealthyLine[] = [
         cause: ({ agent }) =>
           agent.fleet().reconfigure({ overlay: { subnet: '10.5.4.0/24', unreached: [], blockingChain: 'inet t f' } }),
         code: 'forwarding-blocked',
+      },
+      'a process that outlives its unit': {
+        cause: ({ agent: { systemd } }) => [systemd.leaveProcess('web.service'), systemd.finish('web.service')],
+        code: 'leftover',
       },
       'a lack of memory': {
         cause: ({ agent }) => agent.fleet().reconfigure({ memoryPressure: {} }),

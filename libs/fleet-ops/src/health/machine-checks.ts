@@ -146,6 +146,12 @@ export const memoryProblems = ({ knownMachines }: ClusterFacts): readonly Cluste
     memoryPressure ? machineProblem({ code: 'memory-pressure', about: id, ...memoryPressure }) : [],
   )
 
+/** Services that have ended and left processes. No work in progress explains those, because it may be waiting for them. */
+export const leftoverProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] =>
+  knownMachines.flatMap(({ id, leftovers = [] }) =>
+    leftovers.map((leftover) => machineProblem({ code: 'leftover', about: id, ...leftover })),
+  )
+
 /** Machines that are kept out of the cluster because another live machine has their ID, as after cloning a disk. */
 export const duplicateIdProblems = ({ anomalies, machines }: ClusterFacts): readonly ClusterProblem[] =>
   (anomalies?.duplicateMachines ?? []).map(({ machineId, primaryIp }) =>

@@ -249,6 +249,12 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
         : []
       return problemText('machine', `${id} is under memory pressure: its processes stall`, fleetctl('top'), ...culprit)
     }
+    case 'leftover': {
+      const processes = found.processes.map(({ pid, program }) => `${program} (PID ${pid})`).join(', ')
+      const remedy = { machine: id, command: `systemctl kill --signal=KILL ${shellQuoted(found.unit)}` }
+      const cause = 'KillMode= or SendSIGKILL= in its [Service] lets processes outlive it'
+      return problemText('machine', `${found.unit} has ended on ${id}, and left running: ${processes}`, remedy, cause)
+    }
     case 'duplicate-id': {
       const at = (ip: string | undefined) => `the one at ${ip || 'an unknown address'}`
       return problemText(

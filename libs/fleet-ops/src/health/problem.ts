@@ -5,6 +5,7 @@ import type {
   FleetReboot,
   FleetStoreMember,
   JobResult,
+  Leftover,
   MachineFault,
   MemoryPressure,
   UnitFailureReason,
@@ -101,6 +102,7 @@ export type MachineFinding =
   | About<'overlay-unreachable', { tunnel: BrokenTunnel }>
   | About<'forwarding-blocked', { chain: string }>
   | About<'memory-pressure', MemoryPressure>
+  | About<'leftover', Leftover>
   | About<'duplicate-id', { holderIp: string | undefined; otherIp: string }>
   | About<'reboot-failed', { detail: string }>
   | About<'reboot-overdue', Pick<FleetReboot, 'state' | 'waitsFor'>>

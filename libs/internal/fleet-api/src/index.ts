@@ -105,6 +105,7 @@ export {
   type FleetUser,
   interruptionCause,
   type JobResult,
+  type Leftover,
   type MachineFault,
   type MachineOverlay,
   type MachinePlacementVerdict,

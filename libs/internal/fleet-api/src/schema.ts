@@ -401,6 +401,14 @@ export const memoryPressure = wireObject({
 /** Extension: present while the processes of a machine stall for lack of memory. */
 export type MemoryPressure = DecodedValue<typeof memoryPressure>
 
+export const leftover = wireObject({
+  unit: v.string(),
+  processes: withOpenApiDescription('The first three', v.array(wireObject({ pid: v.number(), program: v.string() }))),
+})
+
+/** Extension: a service that has ended or was unloaded on a machine, and its processes that still run there. */
+export type Leftover = DecodedValue<typeof leftover>
+
 export const knownMachine = wireObject({
   ...machineFields,
   allocated: withOpenApiDescription('What its units need of its capacity; absent if nothing', v.optional(amounts)),
@@ -419,6 +427,10 @@ export const knownMachine = wireObject({
   bootId: withWireName('bootID', optionalString, 'Changes with every boot; absent while the machine is down'),
   isAwaited: withWireName('awaited', optionalBoolean, 'An agent that is not back since a restore; its units wait'),
   isEngineDisabled: withWireName('engineDisabled', optionalBoolean, 'A member with disable_engine'),
+  leftovers: withOpenApiDescription(
+    'The first ten services that have ended on it, and have left processes',
+    v.optional(v.array(leftover)),
+  ),
   memoryPressure: withOpenApiDescription(
     'Present while its processes stall for lack of memory',
     v.optional(memoryPressure),

@@ -16,6 +16,7 @@ import { createDataInventory } from './agent/data-inventory.ts'
 import type { DataJobs } from './agent/data-jobs-port.ts'
 import type { FileSetStorage } from './agent/file-sets.ts'
 import { createFleetLockHandler } from './agent/fleet-lock.ts'
+import { createLeftoverWatch } from './agent/leftover-watch.ts'
 import { withMaskedFailures } from './agent/masked-ports.ts'
 import { createOneOffTasks } from './agent/one-off-tasks.ts'
 import { createGrantOpener } from './agent/open-grant.ts'
@@ -229,6 +230,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     ...(config.engineDisabled ? [] : [...leaderControllers(context), lateness]),
     context.eventWriter,
     { run: context.selfCheck.run },
+    { run: context.leftoverWatch.run },
     ...(largeFiles?.controllers ?? []),
     ...(storeAccess === undefined ? [] : [{ run: storeAccess.run }]),
     ...(dialer && serve ? [{ run: (signal: AbortSignal) => keepLinks({ ...context, dialer, serve }, signal) }] : []),
@@ -338,6 +340,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
       registration.refresh()
     },
   })
+  const leftoverWatch = createLeftoverWatch({ units, clock, onChange: (): void => registration.refresh() })
   const registration = createRegistration({
     ...shared,
     machine: () => {
@@ -357,6 +360,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
         recipient: age?.machineKey.recipient,
         unreached: storeAccess?.unreached(),
         fault: selfCheck.fault(),
+        leftovers: leftoverWatch.leftovers(),
         ...boot,
         ...abilities,
       }
@@ -416,6 +420,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     registration,
     storeAccess,
     selfCheck,
+    leftoverWatch,
     runtimeCache,
     checkpointer,
   }

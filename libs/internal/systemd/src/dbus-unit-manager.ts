@@ -38,6 +38,7 @@ import { createExecProber } from './exec-probes.ts'
 import { createFencingGuards } from './fencing.ts'
 import { isImplicitSlice } from './host-unit-files.ts'
 import { readLastLines } from './journal.ts'
+import { createLeftoverFinder } from './leftover-finder.ts'
 import { createNameConflictChecker } from './name-conflicts.ts'
 import { probePaths } from './probe-paths.ts'
 import { createReloadJobs } from './reload-jobs.ts'
@@ -156,6 +157,7 @@ export async function openDbusUnitManager({
     log,
   })
   const { load, reload, forget, isUnread } = installer
+  const leftovers = createLeftoverFinder(resolve(unitsDirectory, '..', 'leftovers'), connection, log)
   const withAnonymousVolumes = createAnonymousVolumeFinder({
     hasConfiningFile: isConfined,
     capture: (argv) => captureTransientUnit(argv, AbortSignal.timeout(callTimeoutMs)),
@@ -218,6 +220,7 @@ export async function openDbusUnitManager({
         clock,
         requireConnection: connection,
       })
+      await leftovers.beforeUnload(name)
       // Run reset-failed before removing the file: systemd keeps a failed unit in memory even without a file.
       await resetFailed(name)
     }
@@ -301,6 +304,7 @@ export async function openDbusUnitManager({
         body: ['-.slice'],
         timeoutMs: pingTimeoutMs,
       })),
+    findLeftovers: async () => leftovers.find(await list()),
     setFencingDeadline: async (name, deadline) => guards.setDeadline(name, deadline),
     advanceTimerStamp: async (name, atMs) => {
       if (await isLoaded(name)) await advanceTimerStamp(name, atMs)

@@ -1,7 +1,6 @@
 /** Typed wrappers for the few D-Bus methods of systemd that we call. */
 
-import { basename } from 'node:path'
-import { hasEnded } from '@cluster/unit-manager'
+import { hasEnded, toLeftoverProcesses } from '@cluster/unit-manager'
 import type { BusCall, BusConnection } from './bus.ts'
 import { noSuchUnitErrorName } from './bus-errors.ts'
 import { unitObjectPath } from './object-path.ts'
@@ -100,16 +99,11 @@ export async function hasQueuedJob(connection: BusConnection, name: string): Pro
   return Number(id) > 0
 }
 
-/** The first processes in a unit's control group. Their arguments are left out, because those may hold secrets. */
+/** The first processes in a unit's control group. */
 export async function listProcesses(connection: BusConnection, name: string) {
   const reply = await callManager(connection, managerCallForUnit(`processes of ${name}`, 'GetUnitProcesses', name))
-  return dbusArrayItems(reply?.[0])
-    .slice(0, 3)
-    .map(dbusArrayItems)
-    .map(([, pid, command]) => ({
-      pid: Number(pid),
-      program: basename(String(command).split(' ')[0] ?? '').slice(0, 40),
-    }))
+  const rows = dbusArrayItems(reply?.[0]).map(dbusArrayItems)
+  return toLeftoverProcesses(rows.map(([, pid, command]) => ({ pid: Number(pid), commandLine: String(command) })))
 }
 
 /** Whether systemd has an active unit of this name that has no unit file, such as a manual mount. */

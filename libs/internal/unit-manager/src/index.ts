@@ -51,6 +51,7 @@ export type { HostUnit, HostUnitFile } from './host-unit.ts'
 export { isImagePullCommand } from './image-pull.ts'
 export { findImageTags, findRunTags, isImageTag, withImageDigests } from './image-tags.ts'
 export type { JournalEntry, JournalScan } from './journal-entry.ts'
+export { type Leftover, type LeftoverProcess, lingeringReason, toLeftoverProcesses } from './leftovers.ts'
 export { loadableUnit } from './loadable-unit.ts'
 export {
   isQuotable,

@@ -6,6 +6,7 @@
 import type { Handle } from '@cluster/prelude'
 import type { HealthCheck } from '@cluster/unit-file/internal'
 import type { DataGuard, ExpectedData } from './data-guard.ts'
+import type { Leftover, LeftoverProcess } from './leftovers.ts'
 import type { ContainerImage } from './unit-images.ts'
 
 /** The numbers of a unit's ports, by name, in the order of `Port=`. */
@@ -59,7 +60,7 @@ export type UnitRuntimeState = {
    * The first processes that are left after systemd has ended a service with `AtMostOne=true` or with data. Such a service
    * counts as `deactivating` until they have ended, so that neither its claim nor its data goes to another run.
    */
-  readonly lingering?: readonly { readonly pid: number; readonly program: string }[] | undefined
+  readonly lingering?: readonly LeftoverProcess[] | undefined
   /** Process ID of a service's main process while it runs. */
   readonly mainPid?: number | undefined
   /** systemd's InvocationID, 32 hex digits: a new one for every start, absent for a unit that never ran. */
@@ -231,6 +232,13 @@ export interface UnitManager extends Handle {
    * @throws SystemdError `systemd/unavailable`, `systemd/timeout`
    */
   readonly ping?: (() => Promise<void>) | undefined
+  /**
+   * The services that have ended or were unloaded, and still have processes, by name. A service can join them only with a
+   * report of `changes`, but the end of its processes is not reported. Absent on a machine without systemd.
+   *
+   * @throws SystemdError `systemd/unavailable`, `systemd/timeout`, `systemd/directory`
+   */
+  readonly findLeftovers?: (() => Promise<readonly Leftover[]>) | undefined
   /**
    * Lets an `AtMostOne=true` unit run until `deadline`, replacing its previous deadline. The machine enforces it even
    * if the calling process has died. Does nothing for other units.

@@ -56,7 +56,7 @@ export type FakeUnit = {
   nextElapseMs?: number | undefined
   /** The main process, if the host runs it, and the settings of its start. */
   main?: { readonly process: FakeProcess; readonly rules: ServiceLifecycleSettings } | undefined
-  /** The main process of an earlier run, which `SendSIGKILL=no` has left. */
+  /** A process that outlives its run, such as a main process under `SendSIGKILL=no`. */
   lingering?: { readonly process: FakeProcess; readonly pid: number; onGone?: () => void } | undefined
   previousRun?: UnitRuntimeState['previousRun']
   starts?: StartCount | undefined
@@ -80,6 +80,8 @@ export type FakeMachine = ReturnType<typeof createFakeMachine>
 export function createFakeMachine(clock: Clock, host?: FakeHost) {
   const hasPath = host?.hasPath ?? ((path) => !path.startsWith('/nonexistent'))
   const units = new Map<string, FakeUnit>()
+  /** The units that had a lingering process when they were unloaded, with their names. */
+  const unloaded = new Map<FakeUnit, string>()
   /** The paths of the host's own units, by name. */
   const machineUnits = new Map<string, string>()
   const hub = createUnitChangeEmitter()
@@ -152,6 +154,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
     const { main, lingering } = unit
     if (lingering !== undefined) {
       unit.lingering = undefined
+      unloaded.delete(unit)
       lingering.process.onEnded?.()
       hang.whenRunning(() => units.get(name) === unit && lingering.onGone?.())
       hub.announce([name])
@@ -383,6 +386,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
   }
 
   function reboot(): void {
+    for (const [unit, name] of unloaded) exitProcess(name, unit, { kind: 'killed', signal: 9 })
     const before = [...units]
     for (const [name] of before) fencer.define(name, undefined)
     for (const [name] of before) dataGuard.remove(name)
@@ -422,6 +426,7 @@ export function createFakeMachine(clock: Clock, host?: FakeHost) {
 
   const state = {
     units,
+    unloaded,
     machineUnits,
     hub,
     calls,

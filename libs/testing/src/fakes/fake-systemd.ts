@@ -73,6 +73,8 @@ export type FakeSystemd = {
   readonly slowStop: (name: string) => void
   /** Completes a stop that `slowStop` has held. */
   readonly finishStop: (name: string) => void
+  /** Gives a running service a child that its stop leaves, as with `KillMode=process`. Returns the function that kills it. */
+  readonly leaveProcess: (name: string) => () => void
   /** Stop jobs of the unit fail and leave it active, as for a mount that is in use, until `allow` is called. */
   readonly refuseStop: (name: string) => void
   /** Adds a running unit of this name that belongs to the machine and not to the cluster. */
@@ -159,6 +161,11 @@ export function createFakeSystemd({
       faults.slowStop.delete(name)
       const unit = units.get(name)
       if (unit?.activeState === 'deactivating') end(name, unit, undefined)
+    },
+    leaveProcess: (name) => {
+      const unit = requireUnit(name)
+      unit.lingering = { process: { terminate: () => undefined }, pid: 4242 }
+      return () => machine.exitProcess(name, unit, { kind: 'killed', signal: 9 })
     },
     refuseStop: (name) => void faults.refuseStop.add(name),
     addMachineUnit: (name, path) => {

@@ -13,6 +13,7 @@ import {
 import {
   hasEnded,
   isExclusiveService,
+  type Leftover,
   type LoadableUnit,
   lastLogLines,
   portsAndHealthCheck,
@@ -105,6 +106,11 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     ping: async () => {
       requireConnection()
       await hang.answer(pingTimeoutMs)
+    },
+    findLeftovers: async () => {
+      requireConnection()
+      if (hang.frozenStates() !== undefined) await hang.answer(callTimeoutMs)
+      return findLeftovers(machine)
     },
     setFencingDeadline: async (name, deadline) => {
       requireOpen()
@@ -213,6 +219,7 @@ async function unload(machine: FakeMachine, name: string): Promise<void> {
   }
   if (units.get(name) !== unit) return
   units.delete(name)
+  if (unit.lingering !== undefined) machine.unloaded.set(unit, name)
   fencer.define(name, undefined)
   machine.dataGuard.remove(name)
   logs.delete(name)
@@ -220,6 +227,13 @@ async function unload(machine: FakeMachine, name: string): Promise<void> {
   jobs.forget(name)
   hub.announce([name])
 }
+
+const findLeftovers = ({ units, unloaded }: FakeMachine): readonly Leftover[] =>
+  [...units, ...Array.from(unloaded, ([unit, name]) => [name, unit] as const)].flatMap(([name, { lingering }]) =>
+    lingering !== undefined && hasEnded(units.get(name)?.activeState ?? 'inactive')
+      ? { unit: name, processes: [{ pid: lingering.pid, program: 'main' }] }
+      : [],
+  )
 
 const isLingering = (name: string, { lingering, activeState, file }: FakeUnit): boolean =>
   lingering !== undefined && hasEnded(activeState) && isExclusiveService(name, readOptionsOrEmpty(file.text))

@@ -64,6 +64,7 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       isEngineDisabled: (live?.engineDisabled && !isAgent) || undefined,
       reboot,
       fault: live?.fault,
+      leftovers: live?.leftovers,
       memoryPressure: live?.memoryPressure,
       overlay: live?.overlay,
       bootId: live?.bootId,

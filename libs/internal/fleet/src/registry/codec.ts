@@ -6,6 +6,7 @@
 
 import type {
   AgentUnitReport,
+  Leftover,
   MachineFault,
   MachineOverlay,
   MemoryPressure,
@@ -78,6 +79,7 @@ export type MachineObject = {
   readonly isStale?: true | undefined
   /** Why the machine cannot run units. */
   readonly fault?: MachineFault | undefined
+  readonly leftovers?: readonly Leftover[] | undefined
   readonly memoryPressure?: MemoryPressure | undefined
   readonly overlay?: MachineOverlay | undefined
   /** The machine is shutting down. `announced`: it gets no new units. `draining`: its units move away, too. */
@@ -233,6 +235,7 @@ export const encodeMachine = (machine: MachineObject): string =>
     Shutdown: machine.shutdown,
     Stale: machine.isStale,
     Fault: machine.fault,
+    Leftovers: machine.leftovers,
     MemoryPressure: machine.memoryPressure,
     Overlay: machine.overlay,
     ClusterVersion: machine.clusterVersion,
@@ -261,6 +264,14 @@ const unreachedSubnetSchema = v.object({
 /** A machine publishes at most this many peers that it cannot reach through the overlay. */
 export const unreachedSubnetsMax = 3
 
+const leftoverSchema = v.object({
+  // The name becomes part of a command that `status` prints.
+  unit: v.pipe(v.string(), v.regex(/^[\w:.\\@-]{1,255}$/)),
+  processes: v.pipe(v.array(v.object({ pid: nonNegativeIntegerSchema, program: sanitizedLineSchema })), v.maxLength(3)),
+})
+/** A machine publishes at most this many services that have left processes. */
+export const leftoversMax = 10
+
 export const machineSchema = caseInsensitiveObjectSchema({
   id: requiredText('"ID" is missing or no text'),
   publicIp: sanitizedLineSchema,
@@ -279,6 +290,7 @@ export const machineSchema = caseInsensitiveObjectSchema({
       isLasting: v.optional(v.boolean()),
     }),
   ),
+  leftovers: absentIfInvalid(v.pipe(v.array(leftoverSchema), v.maxLength(leftoversMax))),
   memoryPressure: absentIfInvalid(
     v.object({ largest: v.optional(v.object({ unit: sanitizedLineSchema, bytes: v.number() })) }),
   ),

@@ -15,6 +15,7 @@ import {
   type UnitFailureKind,
 } from '@cluster/unit-file/internal'
 import { isSystemdError, unitNameTakenError } from '../errors.ts'
+import { lingeringReason } from '../leftovers.ts'
 import { unitTypeOf } from '../manageable-name.ts'
 import { classifyActiveState, hasEnded } from '../states.ts'
 import { installCommandOf } from '../unit-images.ts'
@@ -33,18 +34,11 @@ export function diagnose(unitName: string, text: string, runtime: UnitRuntimeSta
   const subject: Subject = { name: unitName, text, lines: readUnitLines(unitName, text), runtime }
   return (
     fileReason(subject) ??
-    lingeringReason(subject) ??
+    (runtime.lingering && lingeringReason({ unit: unitName, processes: runtime.lingering })) ??
     fencingReason(runtime) ??
     missingDataReason(runtime) ??
     stateReason(subject)
   )
-}
-
-function lingeringReason({ name, runtime: { lingering } }: Subject): UnitFailureReason | undefined {
-  if (lingering === undefined) return undefined
-  const processes = lingering.map(({ pid, program }) => `${program} (PID ${pid})`).join(', ')
-  const hint = `the unit waits until no process is left. To end them, on its machine: systemctl kill --signal=KILL ${name}`
-  return reason('lingering', `systemd has stopped it, and left running: ${processes}`, undefined, hint)
 }
 
 function missingDataReason({ missingData, activeState, job }: UnitRuntimeState): UnitFailureReason | undefined {

@@ -1,0 +1,37 @@
+/** What `status` says about a process that outlives its unit. */
+import { expect, it } from 'vitest'
+import { openBackupWorld, serviceText } from './backup-world.ts'
+import { advance } from './world.ts'
+
+const killCommand = (machine: number, unit: string): string =>
+  `on m${machine + 1}: systemctl kill --signal=KILL ${unit}`
+
+it.each(['move --yes web', 'stop web', 'destroy --yes web'])(
+  '"%s" does not wait for the child of a unit without data, and status names it until it has ended',
+  async (command) => {
+    const { world, cluster, run, succeed } = await openBackupWorld()
+    world.files.set('web.service', serviceText('KillMode=process'))
+    await succeed('start web.service')
+    const [at = 0] = cluster.runsOn('web.service')
+    const kill = cluster.machine(at).systemd.leaveProcess('web.service')
+    await succeed(command)
+    await advance(world, 2000)
+    const { exit, output } = await run('status')
+    expect(output).toContain(`web.service has ended on m${at + 1}, and left running: main (PID 4242)`)
+    expect(output).toContain(killCommand(at, 'web.service'))
+    expect(exit).toBe(1)
+    kill()
+    await advance(world, 3000)
+    await succeed('status')
+  },
+)
+
+it('a unit without data restarts beside its child, which is no problem while the unit runs', async () => {
+  const { world, cluster, succeed } = await openBackupWorld()
+  world.files.set('web.service', serviceText('KillMode=process'))
+  await succeed('start web.service')
+  cluster.machine(cluster.runsOn('web.service')[0] ?? 0).systemd.leaveProcess('web.service')
+  await succeed('restart web')
+  await advance(world, 2000)
+  await succeed('status')
+})
