@@ -248,8 +248,8 @@ it('drain offers to move the data, and does that with --with-data', async () => 
     3 units moved off m2.
     db.service: move to m1: copying the data while the units run
     db.service: move to m1: checking the new machine
-    db.service: move to m1: the units are stopped; copying the last changes
-    db.service: move to m1: the units are stopped; putting the data in place
+    db.service: move to m1: stopping the units, then copying the last changes
+    db.service: move to m1: putting the data in place, once the units have stopped
     db.service: move to m1: waiting until the units are ready
     "
   `)
@@ -327,7 +327,7 @@ it('a move with data has no default timeout, and its pause is no problem', async
   expect([exit, commandIn(stderr, 'data')]).toEqual([130, 'data cancel db.service'])
   await until(async () => (await backup())?.transfer?.phase === 'install')
   await advance(world, 26_000)
-  expect(await succeed('status')).toContain('in progress: db.service: move to m3: the units are stopped')
+  expect(await succeed('status')).toContain('in progress: db.service: move to m3: putting the data in place')
   expect(await succeed('status shop/')).toMatch(/db.service: its newest backup is \d+ s old, and .*; move to m3/)
   faults.clear()
   await until(() => served(shop).join() === 'm3: rows 2')

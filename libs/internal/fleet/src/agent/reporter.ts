@@ -3,7 +3,7 @@
 import type { AgentUnitReport, UnitFailureReason, UnitStartResult } from '@cluster/fleet-api'
 import { getOrCreate } from '@cluster/prelude'
 import { describeUnit, hashOptions, type UnitOption } from '@cluster/unit-file/internal'
-import { diagnose, explainContainerError, type UnitRuntimeState } from '@cluster/unit-manager'
+import { diagnose, explainContainerError, lingeringReason, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
 import { machineTextHash } from '../registry/machine-view.ts'
@@ -75,6 +75,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
 
   /** The state to publish for a unit. As in fleet, there is none while its file cannot be read. */
   const stateOf = (
+    unit: string,
     runtime: UnitRuntimeState | undefined,
     summary: UnitSummary | undefined,
     findings: AgentUnitReport,
@@ -100,7 +101,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       isOutdated: isOutdated(runtime, summary) || undefined,
       // A pull that `Restart=` repeats must not suspend `ReadyTimeoutSec=` again and again.
       fetch: fetch ?? (subState === 'pulling' && !runtime?.restarts ? { hash } : undefined),
-      reason: isPending ? undefined : (problem?.reason ?? findings.reason),
+      reason: isPending ? undefined : withLingering(problem?.reason ?? findings.reason, unit, runtime),
       refusedText: isPending ? undefined : problem?.hash,
       restarts: runtime?.restarts || undefined,
       startedAtMs: runtime?.startedAtMs,
@@ -181,7 +182,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
         timer: runtime?.timer && { ...runtime.timer, lastTriggerMs: lastTriggers.get(unit) },
         ...(runtime && readHealth(unit, runtime)),
       }
-      const state = stateOf(runtime, summary, findings, nowMs)
+      const state = stateOf(unit, runtime, summary, findings, nowMs)
       if (state === undefined) continue
       const options = stored?.options ?? []
       const isTargetLaunched = stored?.targetState === 'launched' && isScheduledHereOrGlobal(stored, machine)
@@ -205,6 +206,13 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     ]
     return { states, undecided, launched, ends, changesAtMs: Math.min(...deadlines.filter((atMs) => atMs > nowMs)) }
   }
+}
+
+/** A pause waits for the processes that the unit has left, so its reason names them. Its kind stays, for the planner. */
+function withLingering(reason: UnitFailureReason | undefined, unit: string, runtime: UnitRuntimeState | undefined) {
+  if (reason?.kind !== 'paused' || runtime?.lingering === undefined) return reason
+  const { text, hint } = lingeringReason({ unit, processes: runtime.lingering })
+  return { ...reason, text: `${reason.text}; ${text}`, hint }
 }
 
 /** Whether the unit's run is still that of an earlier text than the one on disk: it needs a restart or a reload. */
