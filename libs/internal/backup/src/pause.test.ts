@@ -1,10 +1,18 @@
+import { createManualClock } from '@cluster/testing'
 import { expect, it, vi } from 'vitest'
 import { runOrThrow } from './adapters/command.ts'
 import { systemdUnits } from './adapters/systemd.ts'
-import { areWritersDown, waitUntilStarted, waitUntilStoppable } from './pause.ts'
+import { failureOf } from './failure.ts'
+import { areWritersDown, waitUntilStarted, waitUntilStoppable, whilePaused } from './pause.ts'
 import type { DataContext } from './ports.ts'
 
 vi.mock('./adapters/command.ts')
+vi.mock('./job-files.ts', async (original) => ({
+  ...(await original()),
+  filesOf: () => ({}),
+  readJson: vi.fn(),
+  writeJson: vi.fn(),
+}))
 
 /** A set whose job runs for three looks at systemd. */
 function withRunningJob(triggeredBy: string) {
@@ -47,4 +55,29 @@ it.each([
     program === 'busctl' ? processes : 'Id=dump.service\nActiveState=failed\nControlGroup=/system.slice/dump.service\n',
   )
   expect(await areWritersDown(context)).toBe(isDown)
+})
+
+it.each([
+  ['failed', 'left running: db (PID 7)', 'systemctl kill --signal=KILL db.service'],
+  ['deactivating', 'db.service has not stopped within BackupPauseSec=30', 'fleetctl logs db.service'],
+])('a pause that ends while a writer is %s blames that writer', async (activeState, text, hint) => {
+  vi.mocked(runOrThrow).mockImplementation(async ([program], signal) => {
+    signal?.throwIfAborted()
+    return program === 'busctl'
+      ? 'a(sus) 1 "/system.slice/db.service" 7 "/usr/bin/db --password \\"secret\\""'
+      : `Id=db.service\nActiveState=${activeState}\nControlGroup=/system.slice/db.service\n`
+  })
+  const clock = createManualClock()
+  const gate = { ended: clock.sleep(30_000).then(() => ''), waitUntilHolding: vi.fn(), close: vi.fn() }
+  const context = {
+    job: 'fleet-backup-db.service',
+    set: { units: ['db.service'], writers: ['db.service'], pauseMs: 30_000 },
+    units: { ...systemdUnits, openGate: () => gate },
+    signal: new AbortController().signal,
+    say: () => undefined,
+    clock,
+  } as unknown as DataContext
+  const failure = whilePaused(context, () => [], vi.fn()).catch(failureOf)
+  await clock.advance(31_000)
+  expect(await failure).toMatchObject({ text: expect.stringContaining(text), hint: expect.stringContaining(hint) })
 })

@@ -4,7 +4,7 @@
  * its time limit, so the units come back whatever happens here, and a unit that was stopped stays stopped.
  */
 import { type BackupSet, pauseWaitMsMax } from '@cluster/rollout'
-import { hasEnded } from '@cluster/unit-manager'
+import { hasEnded, lingeringReason } from '@cluster/unit-manager'
 import { DataFailureError } from './failure.ts'
 import { filesOf, readJson, shortNameOf, writeJson } from './job-files.ts'
 import type { DataContext, PauseLimit, ServiceState } from './ports.ts'
@@ -26,14 +26,17 @@ export function findObstacle(set: BackupSet, states: readonly ServiceState[], st
 }
 
 /** The writers that have to go down. A service that has ended and has nothing to stop, such as a migration, is not run again. */
-export const unitsToRestart = (set: BackupSet, states: readonly ServiceState[]): readonly string[] =>
+const writersUp = (set: BackupSet, states: readonly ServiceState[]): readonly ServiceState[] =>
   states
     .filter(({ name, activeState }) => set.writers.includes(name) && !['inactive', 'failed'].includes(activeState))
     .filter(
       ({ isOneshot, isNotify, subState, hasExecStop }) =>
         subState !== 'exited' || !(isNotify || (isOneshot && !hasExecStop)),
     )
-    .map(({ name }) => name)
+
+/** The names of the writers that a pause restarts. */
+export const unitsToRestart = (set: BackupSet, states: readonly ServiceState[]): readonly string[] =>
+  writersUp(set, states).map(({ name }) => name)
 
 async function readStates({ set, job, units, signal }: DataContext): Promise<readonly ServiceState[]> {
   const services = set.units.filter((unit) => unit.endsWith('.service') && unit !== job)
@@ -154,6 +157,19 @@ function announcePause(context: DataContext): void {
   writeJson(running, Object.assign({}, readJson(running), { hasPauseBegun: true }))
 }
 
+/** The failure of a pause that has ended before these writers were down; `undefined` if there are none. */
+function stopTimeout({ pauseMs }: BackupSet, stopping: readonly ServiceState[]): DataFailureError | undefined {
+  const writer = stopping.find(({ lingering }) => lingering !== undefined) ?? stopping[0]
+  if (writer === undefined) return undefined
+  const { name: unit, lingering: processes } = writer
+  const left = processes && lingeringReason({ unit, processes })
+  return new DataFailureError({
+    kind: 'pause-limit',
+    text: `${unit} has not stopped within BackupPauseSec=${pauseMs / 1000}${left ? `: ${left.text}` : ''}`,
+    hint: left?.hint ?? `raise BackupPauseSec= and apply again, or see why it stops slowly: fleetctl logs ${unit}`,
+  })
+}
+
 /**
  * Stops the writers, calls `work`, and lets them start again. Returns `undefined` if a job or a start has come first, and
  * with `BackupMode=live`, which stops nothing, if a writer runs.
@@ -173,10 +189,14 @@ export async function whilePaused<Value>(
     limitMs: set.pauseMs,
   })
   const ended = new AbortController()
+  /** The writers that this pause has seen stopping, and not yet down. */
+  let stopping: readonly ServiceState[] = []
   const closed = gate.ended.then((errors) => {
     const isEarly = clock.monotonicMs() < endsAtMs
     ended.abort(
-      isEarly ? new Error(`the pause has ended early: ${errors || 'its unit was stopped'}`) : pauseLimit(context),
+      isEarly
+        ? new Error(`the pause has ended early: ${errors || 'its unit was stopped'}`)
+        : (stopTimeout(set, stopping) ?? pauseLimit(context)),
     )
   })
   const signal = AbortSignal.any([context.signal, ended.signal])
@@ -193,8 +213,12 @@ export async function whilePaused<Value>(
       announcePause(context)
       await context.units.restart(units, signal)
     }
+    for (;;) {
+      stopping = writersUp(set, await readStates(paused))
+      if (stopping.length === 0) break
+      await clock.sleep(50, signal)
+    }
     const isDown = (): Promise<boolean> => areWritersDown(paused)
-    while (!(await isDown())) await clock.sleep(50, signal)
     const hasHeld = async (): Promise<boolean> =>
       (await isDown().catch(() => false)) && !ended.signal.aborted && oneOffTasksOf(context)?.startCount === taskCount
     return await work({ endsAtMs, pipe: gate.pipe, signal, hasHeld })

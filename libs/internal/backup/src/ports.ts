@@ -3,6 +3,7 @@ import type { Stream } from 'node:stream'
 import type { Clock } from '@cluster/prelude'
 import type { BackupOrders, BackupSet } from '@cluster/rollout'
 import type { DataPlace } from '@cluster/unit-file/internal'
+import type { LeftoverProcess } from '@cluster/unit-manager'
 import type { RepositoryAccess } from './failure.ts'
 import type { StoredSnapshot } from './snapshots.ts'
 import type { Mount, VolumeStorage } from './storage.ts'
@@ -119,6 +120,8 @@ export type ServiceState = {
   readonly isTriggered: boolean
   /** systemd keeps the control group of a service that has ended only while a process is left in it. */
   readonly hasControlGroup?: true | undefined
+  /** The first processes of a service that has ended. It counts as `deactivating` until they have ended too. */
+  readonly lingering?: readonly LeftoverProcess[] | undefined
 }
 
 export type GateRequest = {

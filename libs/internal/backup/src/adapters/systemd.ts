@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { runInService } from '@cluster/systemd'
-import { dataGuardUnitOf, hasEnded } from '@cluster/unit-manager'
+import { dataGuardUnitOf, hasEnded, toLeftoverProcesses } from '@cluster/unit-manager'
 import type { Gate, GateRequest, ServiceState, Units } from '../ports.ts'
 import { runOrThrow } from './command.ts'
 
@@ -24,8 +24,13 @@ export const systemdUnits: Units = {
 async function withLingeringProcesses(state: ServiceState, signal: AbortSignal): Promise<ServiceState> {
   if (!hasEnded(state.activeState) || state.hasControlGroup !== true) return state
   const manager = ['org.freedesktop.systemd1', '/org/freedesktop/systemd1', 'org.freedesktop.systemd1.Manager']
-  const processes = await runOrThrow(['busctl', 'call', ...manager, 'GetUnitProcesses', 's', state.name], signal)
-  return processes.trim() === 'a(sus) 0' ? state : { ...state, activeState: 'deactivating', subState: 'lingering' }
+  const reply = await runOrThrow(['busctl', 'call', ...manager, 'GetUnitProcesses', 's', state.name], signal)
+  if (reply.trim() === 'a(sus) 0') return state
+  const rows = reply.matchAll(/"(?:[^"\\]|\\.)*" (\d+) "((?:[^"\\]|\\.)*)"/g)
+  const lingering = toLeftoverProcesses(
+    Array.from(rows, ([, pid, commandLine = '']) => ({ pid: Number(pid), commandLine })),
+  )
+  return { ...state, activeState: 'deactivating', subState: 'lingering', lingering }
 }
 
 export const parseServiceStates = (output: string): readonly ServiceState[] =>
