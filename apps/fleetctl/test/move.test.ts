@@ -52,6 +52,21 @@ describe('move', () => {
     })
   })
 
+  it('does not report a move while the old machine, whose systemd hangs, has not stopped the unit', async () => {
+    const world = await startOnFirst('db')
+    const { systemd } = world.cluster.machine(0)
+    systemd.hang()
+    await advance(world, 100_000)
+    for (const attempt of ['first', 'second']) {
+      const { exit, text } = await run(world, 'move --yes --leave-data --timeout 30 db m3')
+      expect(text, attempt).toContain('db.service may still run on m1, whose systemd does not answer')
+      expect([exit, world.cluster.runsOn('db.service')]).toEqual([1, [0, 2]])
+    }
+    systemd.reconnect()
+    expect(await run(world, 'move --yes --leave-data db m3')).toMatchObject({ exit: 0 })
+    expect(world.cluster.runsOn('db.service')).toEqual([2])
+  })
+
   it('refuses what cannot be done, and says why', async () => {
     const world = await startOnFirst('pinned plain')
     await run(world, 'cordon m2')

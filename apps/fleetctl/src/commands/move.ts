@@ -178,6 +178,13 @@ function report(move: Move, result: Exclude<MoveResult, { kind: 'no-such-unit' }
         `Unit ${name} has not moved: it no longer fits; see: fleetctl why ${shellQuoted(name)}`,
       )
     case 'timeout':
+      if (machine !== undefined && result.waitsFor.length > 0)
+        return printErrorLines(
+          context,
+          `The move of ${name} to ${cell(machine)} is not complete after ${flags.timeout} s`,
+          ...result.waitsFor.map((wait) => withMachineLabels(wait, snapshot.knownMachines, flags)),
+          'See: fleetctl status',
+        )
       return printErrorLines(
         context,
         machine === undefined

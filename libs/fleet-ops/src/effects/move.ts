@@ -45,14 +45,7 @@ export function createMoveCheck(
   return (now: ClusterMirror, elapsedMs: number): MoveResult => {
     if (to === from) {
       // An earlier move there may have yet to stop the unit on its last machine.
-      const isLeaving = now.states.some(
-        (state) =>
-          state.name === name &&
-          state.machineId !== to &&
-          now.machines.has(state.machineId) &&
-          isActiveOrChanging(state),
-      )
-      return isLeaving ? { kind: 'timeout', machine: to, waitsFor: [] } : { kind: 'already-there', machine: from }
+      return awaitStops(now, [name], from) ?? { kind: 'already-there', machine: from }
     }
     if (isInactive(before)) return { kind: 'new-home', machine: to }
     if (!now.units.has(name)) return { kind: 'no-such-unit' }
@@ -67,9 +60,31 @@ export function createMoveCheck(
     // A companion that had no machine before, and has none now, is not waited for.
     const awaited = units.filter((unit) => [before, now].some((each) => each.units.get(unit)?.machineId !== undefined))
     const { starting, failed } = checkArrivals(now, awaited, elapsedMs)
-    const isOver = failed.length > 0 || (starting.length === 0 && !isUnderWay)
-    return isOver ? { kind: 'moved', machine, failed } : { kind: 'timeout', machine, waitsFor: [] }
+    const moved = { kind: 'moved', machine, failed } as const
+    if (failed.length > 0) return moved
+    const hasArrived = starting.length === 0 && !isUnderWay
+    return awaitStops(now, units, machine) ?? (hasArrived ? moved : { kind: 'timeout', machine, waitsFor: [] })
   }
+}
+
+/**
+ * The result while another machine that is up has not reported the stop of one of these units. The new machine does not
+ * wait for a machine whose systemd hangs, so a unit that is ready there proves no stop.
+ */
+function awaitStops(now: ClusterMirror, units: readonly string[], machine: string): MoveResult | undefined {
+  const running = now.states.filter(
+    (state) =>
+      units.includes(state.name) &&
+      state.machineId !== machine &&
+      now.machines.has(state.machineId) &&
+      isActiveOrChanging(state),
+  )
+  const waitsFor = running.flatMap(({ name, machineId }) =>
+    now.knownMachines.get(machineId)?.fault?.cause === 'systemd'
+      ? `${name} may still run on ${machineId}, whose systemd does not answer`
+      : [],
+  )
+  return running.length === 0 ? undefined : { kind: 'timeout', machine, waitsFor }
 }
 
 /** The API has requested a restart of the refused units, and its step lasts until they are ready. */

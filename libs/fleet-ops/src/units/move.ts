@@ -23,7 +23,7 @@ export type MoveOptions = {
 export type MoveEvent =
   /** The request is stored. It stays in effect, whatever happens to this operation. */
   | { readonly kind: 'requested'; readonly from?: string | undefined; readonly companions: readonly string[] }
-  /** `waitsFor`: why the step has not begun. */
+  /** `waitsFor`: why the step has not begun, or why the unit has not stopped on its old machine. */
   | { readonly kind: 'moving'; readonly waitsFor: readonly string[] }
 
 /** @throws FleetApiError, with status 409 and the reason if the move is refused */
