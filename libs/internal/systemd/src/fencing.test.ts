@@ -4,14 +4,17 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { writeFileAtomicSync } from '@cluster/fs'
 import { silentLogger } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { createUnitChangeEmitter, openUnitDirectory } from '@cluster/unit-manager'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { createDataGuards } from './data-guards.ts'
 import { createFencingGuards, withFencingGuard } from './fencing.ts'
 import { createUnitInstaller } from './unit-installer.ts'
 import { createUnitWatch } from './unit-watch.ts'
+
+vi.mock('@cluster/fs', { spy: true })
 
 const name = 'db.service'
 const text =
@@ -95,6 +98,16 @@ it('the guard starts only while the unit has a permit', async () => {
   expect(run('ExecStartPre')).toBe(0)
   await installer.forget(name)
   expect(run('ExecStartPre')).toBe(1)
+})
+
+it('a permit is renewed although no file can be created', async () => {
+  const { run, permit } = await loadUnit()
+  permit(past, past)
+  vi.mocked(writeFileAtomicSync).mockImplementationOnce(() => {
+    throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
+  })
+  permit(future, future)
+  expect(run('ExecStartPre')).toBe(0)
 })
 
 it('the guard exits when the permit ends, and records that until the next start', async () => {

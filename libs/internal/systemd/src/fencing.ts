@@ -7,7 +7,7 @@
  */
 
 import { createHash } from 'node:crypto'
-import { chmodSync, existsSync, readFileSync, rmSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import type { Clock } from '@cluster/prelude'
@@ -55,6 +55,22 @@ export function createFencingGuards(folder: string, clock: Clock, isConfined: (n
     }
   }
 
+  /**
+   * Without space for a new file, overwrites the line in place. That is not the only way, because a guard that an earlier
+   * version has started reads the line once, and could get half of each deadline.
+   */
+  function renew(file: string, line: string): void {
+    try {
+      write(file, line)
+    } catch (error) {
+      try {
+        writeFileSync(join(folder, file), line, { flag: 'r+' })
+      } catch {
+        throw error
+      }
+    }
+  }
+
   return {
     /**
      * Writes the script, and the template unit of the guard that enforces `AtMostOne=` deadlines or of the barrier that waits
@@ -82,7 +98,7 @@ export function createFencingGuards(folder: string, clock: Clock, isConfined: (n
       const containers = rules.containers.map(
         (one) => `${trustedClient(one.client, () => isConfined(name))}:${one.name}`,
       )
-      write(instanceOf(name), `${[...times, name, ...containers].join(' ')}\n`)
+      renew(instanceOf(name), `${[...times, name, ...containers].join(' ')}\n`)
     },
     /** Clears the record that fencing has stopped the unit (`wasInterrupted`). Called before the unit is started. */
     clear(name: string): void {
@@ -117,7 +133,13 @@ ExecStopPost=/bin/sh guard.sh finish %i
 
 /** Enforces a fencing deadline, in centiseconds of /proc/uptime: that clock cannot be set and runs during suspend. */
 const guardScript = `deadline_file=./$2
-read_deadline() { [ -e "$deadline_file" ] && read -r stop_at kill_at unit containers < "$deadline_file"; }
+# The shell reads byte by byte, and the line may be overwritten meanwhile, so two readings must agree.
+read_deadline() {
+  while [ -e "$deadline_file" ] && read -r first_stop_at first_kill_at _ < "$deadline_file" &&
+    read -r stop_at kill_at unit containers < "$deadline_file"
+  do [ "$stop_at $kill_at" != "$first_stop_at $first_kill_at" ] || return 0; done
+  return 1
+}
 # Sets "left", and succeeds if the time has not come yet.
 is_before() {
   read -r up _ < /proc/uptime
