@@ -161,6 +161,35 @@ it.each([
   await expectNoOverlap(name)
 })
 
+it.each(['stop', 'destroy --yes'])(
+  'status names the child that "%s" leaves of a unit without a claim',
+  async (verb) => {
+    const unit = ['[Service]', 'KillMode=process', 'ExecStart=/bin/sh -c "sleep 999 & exec sleep infinity"']
+    const text = [...unit, '[X-Fleet]', 'Global=true'].join('\n')
+    await cluster.sh(
+      'm1',
+      `echo '${text}' > loose.service; fleetctl start loose.service; fleetctl ${verb} loose.service`,
+    )
+    await cluster.sh('m4', 'systemctl daemon-reload; systemctl restart fleetd')
+    const status = await untilStatus(/(loose.service has ended on node\d, and left running: sleep \(PID.*){4}/s)
+    for (const [, number, command = ''] of status.matchAll(/on node(\d): (systemctl kill .*)/g))
+      await cluster.sh(`m${number}`, command)
+    await untilStatus(/^(?!.*left running).*4 machines/s)
+  },
+)
+
+it('a full /run leaves the unit alone', async () => {
+  await placeOn('m4')
+  const { length } = await readRuns('ledger')
+  await cluster.sh(
+    'm4',
+    `size=$(df --output=size /run | tail -1); mount -o remount,size=$(($(df --output=used /run | tail -1) + 64))k /run
+    cat /dev/zero > /run/filler || sleep 20; rm /run/filler; mount -o remount,size=$((size))k /run`,
+  )
+  await untilRunning('ledger', ['m4'])
+  expect(await readRuns('ledger')).toHaveLength(length)
+})
+
 it('when a machine whose systemd hangs is cut off, the unit ends there before another machine starts it', async () => {
   await placeOn('m4')
   // Only a process outside the machine can stop its PID 1.
