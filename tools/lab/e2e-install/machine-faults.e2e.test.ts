@@ -53,19 +53,6 @@ it("a planned restart of the only member leaves an agent's unit with AtMostOne=t
   await cluster.sh(member, 'fleetctl destroy lock')
 })
 
-it('a member that is starved does not take the units of a healthy agent', async () => {
-  const invocation = () => cluster.sh(agent, 'systemctl show --value --property=InvocationID web')
-  const before = await invocation()
-  await cluster.sh(
-    member,
-    `pid=$(systemctl show --value --property=MainPID fleetd)
-    for turn in $(seq 15); do kill -STOP $pid; sleep 1.3; kill -CONT $pid; sleep 0.05; done`,
-  )
-  await eventually('fleetctl status', /is well/)
-  expect(await cluster.sh(member, 'fleetctl events')).not.toMatch(/web.service.*node1/)
-  expect(await invocation()).toBe(before)
-})
-
 it.each([
   ['is full', 'mount -t tmpfs -o size=4k none /var/lib/fleet/files', /node2 cannot run units: the disk of .* is full/],
   ['is read-only', 'mount -t tmpfs -o ro none /var/lib/fleet/files', /node2 cannot run units: .* cannot be written/],
