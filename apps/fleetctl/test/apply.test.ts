@@ -72,6 +72,7 @@ describe('apply', () => {
                         sticky: stays on the machine that gets it (StateDirectory=shop)
         + mail.service  add
         + web@.service  2 instances: add
+      Readable for every role and machine from now on: shop.toml
 
       db.service on m1: ready with revision 1
       mail.service on m2: ready with revision 1

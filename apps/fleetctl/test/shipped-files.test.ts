@@ -37,7 +37,7 @@ async function read(lines: string, mode?: number) {
   return { problems, script, entries }
 }
 
-it('ships bytes, modes, hidden files and empty directories, and owners only for a writable mount', async () => {
+it('ships bytes, modes and empty directories, owners only for a writable mount, and no hidden files', async () => {
   put('site/run', 'no shebang', 0o4755)
   put('site/.htaccess', '')
   put('site/.git/HEAD', '')
@@ -47,11 +47,10 @@ it('ships bytes, modes, hidden files and empty directories, and owners only for 
   const { problems, entries, script } = await read(
     `User=${process.getuid?.()}\nVolume=./site:/site:ro\nVolume=./data:/data`,
   )
-  expect(problems).toEqual([])
+  expect(problems).toMatchObject([{ severity: 'warning', message: expect.stringContaining(': site/.htaccess') }])
   expect(entries).toEqual([
     `./data 700 ${process.getuid?.()}:${process.getgid?.()}`,
     './site 755',
-    './site/.htaccess 644',
     './site/logo.png 644',
     './site/meson.build 644',
     './site/run 755',

@@ -1,6 +1,5 @@
 /** Removes the key for tokens from the snapshot and the log of a data directory, for a copy that leaves its member. */
 import { entryHeaderBytes } from '@cluster/replica/internal'
-import type { LogEntry } from '@cluster/wal'
 import { withoutTokenKey } from './auth/v3-state.ts'
 import { decodeLogEntry } from './data-directory.ts'
 import { backupParts, createCommandCodec, createStoresRestorer } from './replica/store-machine.ts'
@@ -18,7 +17,7 @@ export async function* redactSnapshot(parts: AsyncIterable<Uint8Array>): AsyncIt
 }
 
 /** The entry, without the key in what it writes and in what it compares. So it still applies to a redacted snapshot. */
-export function redactEntry(entry: LogEntry): LogEntry {
+export function redactEntry<Entry extends Parameters<typeof decodeLogEntry>[0]>(entry: Entry): Entry {
   const { path, redact } = withoutTokenKey
   const decoded = decodeLogEntry(entry)
   if (decoded.kind !== 'command' || !('path' in decoded.command) || !('value' in decoded.command)) return entry

@@ -1,6 +1,6 @@
 /** On packaged machines: a silent home is not down, and an application's data is its own. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { machinesRunning } from '../src/unit-on-machine.ts'
+import { machinesRunning, waitForUnitMachine } from '../src/unit-on-machine.ts'
 import { attempt, openDataCluster, resticEnvironment, untilSucceeds, workers, writeFiles } from './data-lab.ts'
 import type { GuideLab } from './guide.ts'
 
@@ -8,7 +8,8 @@ let cluster: GuideLab
 const sh = (script: string, machine = 'm1'): Promise<string> => cluster.sh(machine, `cd /home\n${script}`)
 const hostName = (machine: string): string => machine.replace('m', 'node')
 const otherThan = (machine: string): string => workers.find((each) => each !== machine) ?? ''
-const homeOf = async (unit: string): Promise<string> => (await machinesRunning(cluster.lab, unit))[0] ?? ''
+/** A backup ends with its snapshot, so its unit may still be starting again. */
+const homeOf = (unit: string): Promise<string> => waitForUnitMachine(cluster.lab, unit)
 
 const untilStatusSays = (text: string): Promise<string> =>
   untilSucceeds(cluster, 'm1', `(fleetctl status || true) | grep -A6 '${text}'`)

@@ -215,7 +215,7 @@ it('after a mistaken recovery on one member, a restart of another moves no machi
   await cluster.sh(
     'm2',
     `mkdir -p /run/systemd/system/fleetd.service.d; cd /run/systemd/system/fleetd.service.d
-    printf '[Service]\\nExecStartPre=/bin/sleep 8\\n' > slow.conf; systemctl daemon-reload; systemctl restart fleetd`,
+    printf '[Service]\\nExecStartPre=/bin/sleep 2\\n' > slow.conf; systemctl daemon-reload; systemctl restart fleetd`,
   )
   await untilStatus(/3 machines/)
   await untilRunning('ledger', ['m4'])

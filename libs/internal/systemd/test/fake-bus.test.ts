@@ -123,7 +123,7 @@ it("an unload waits for longer than systemd's stop timeout, and removes the unit
   expect(members()).toEqual(['StopUnit'])
   await endJob('done', 'inactive')
   await unloading
-  expect(members()).toEqual(['StopUnit', 'ResetFailedUnit', 'DisableUnitFiles'])
+  expect(members()).toEqual(['StopUnit', 'GetUnitProcesses', 'ResetFailedUnit', 'DisableUnitFiles'])
   expect(await units.read(name)).toBeUndefined()
 })
 

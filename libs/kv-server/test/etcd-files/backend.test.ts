@@ -112,7 +112,7 @@ describe('an export', () => {
   })
 })
 
-it('a snapshot of kvd has its summary, owners, token key and a tree of several parts', () => {
+it('a snapshot of kvd has its summary, owners and a tree of several parts, and no token key', () => {
   const stores = createStores()
   for (const key of 'abc') stores.store.apply(setCommand(`/1/${key}`, key.repeat(200_000)), { index: 2, timeMs: 0 })
   const file = encode(stores, 'all')
@@ -122,7 +122,7 @@ it('a snapshot of kvd has its summary, owners, token key and a tree of several p
     createHash('sha256').update(file.subarray(0, -32)).digest(),
   ])
   const { store, index, term } = load()
-  expect([index, term, createV3AuthReader(store)()]).toEqual([1000, 6, auth])
+  expect([index, term, createV3AuthReader(store)()]).toEqual([1000, 6, { ...auth, tokenKey: '' }])
   expect([...'abc'].every((key) => store.valueOf(`/1/${key}`) === key.repeat(200_000))).toBe(true)
 })
 

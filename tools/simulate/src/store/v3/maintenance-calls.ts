@@ -13,12 +13,12 @@ export type SavedSnapshot = {
   readonly load: () => StoresAtEntry
 }
 
-/** Everything that a restore must bring back, which alarms are not. It is read without the code that writes snapshots. */
+/** Everything that a restore must bring back, which alarms and the key for tokens are not. It is read without the code that writes snapshots. */
 function describe({ store, mvcc, index, term }: StoresAtEntry): Readonly<Record<string, string>> {
   const leases = [...mvcc.leases.values()].map(({ id, ttlSeconds, keys }) => `${id} ${ttlSeconds} ${[...keys].sort()}`)
   return {
     entry: `${index} of term ${term}`,
-    tree: `${stateOf(store)} ${store.valueOf('/3/auth')?.length}`,
+    tree: `${stateOf(store)} ${store.valueOf('/3/auth')?.replace(/"tokenKey":"[^"]*"/, '"tokenKey"').length}`,
     revisions: `${mvcc.compactRevision} to ${mvcc.revision}`,
     versions: Array.from(mvcc.versions(), (encoded) => textOf(keyValue.decode(encoded)))
       .sort()
