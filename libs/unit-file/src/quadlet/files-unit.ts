@@ -30,7 +30,9 @@ const warningPrefix = 'warning: '
 const functions = `
 warn() { printf '${warningPrefix}%s %s\\n' "$root\${path#.}" "$1"; }
 exists() { [ -e "$1" ] || [ -L "$1" ]; }
-checksum() { if [ -f "$1" ] && [ ! -L "$1" ]; then sha256sum < "$1" | cut -c -64; else echo other; fi; }
+checksum() {
+  if [ -f "$1" ] && [ ! -L "$1" ]; then dd if="$1" bs=64K iflag=nofollow,nonblock status=none | sha256sum | cut -c -64; else echo other; fi
+}
 enter() {
   name=./\${path##*/} parent=\${path%/*}
   cd "$root" && cd -P "$parent" 2> /dev/null && [ "$PWD" = "$root\${parent#.}" ]
