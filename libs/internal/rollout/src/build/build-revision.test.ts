@@ -390,6 +390,22 @@ describe('placement', () => {
     expect(textOf(built, 'backup.service')).toContain('-v /var/lib/fleet/files/shop/state:/s:ro')
   })
 
+  it('ties pinned containers that write the same data, and leaves the pin to the primary', () => {
+    const pin = `MachineID=${'a'.repeat(32)}`
+    const pinned = (volume: string) => container(`Volume=${volume}:/s\n[X-Fleet]\n${pin}`)
+    const built = build({
+      'a.container': pinned('./s'),
+      'b.container': pinned('./s'),
+      'c.container': pinned('c'),
+      's/f': '',
+    })
+    expect(linesOf(built, 'MachineID|MachineOf')).toMatchObject({
+      'a.service': pin,
+      'b.service': 'MachineOf=a.service',
+      'c.service': pin,
+    })
+  })
+
   it('lets a new volume follow the unit that is the primary already', () => {
     const first = { 'db.container': container('Volume=old.volume:/old'), 'old.volume': '[Volume]\n' }
     const second = {

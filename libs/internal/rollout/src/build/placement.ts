@@ -5,6 +5,7 @@
  */
 
 import { SetMultimap } from '@cluster/prelude'
+import { dataOverlaps } from '@cluster/scheduler/internal'
 import type { QuadletFile } from '@cluster/unit-file'
 import {
   asPeer,
@@ -72,8 +73,9 @@ export function placeDrafts(given: readonly Draft[], context: PlacementContext):
     ...Array.from(global, (name): GroupPlacement => ({ ...unplaced, name, lines: globalLines(name, groups) })),
     ...sets.flatMap((tied) => placeTogether(tied, groups, withData, context)),
   ]
-  return placed.flatMap(({ name, lines, sticky, ...facts }) =>
-    (instances.get(name) ?? sets.flat().filter((added) => added.name === name)).map((draft): PlacedDraft => {
+  return placed.flatMap(({ name, lines, sticky, losesPin, ...facts }) =>
+    (instances.get(name) ?? sets.flat().filter((added) => added.name === name)).map((written): PlacedDraft => {
+      const draft = losesPin ? withoutPin(written) : written
       // An instance with a file of its own may differ from its template in its data and in `Sticky=`.
       const isOwn = draft.name !== name && !global.has(name) && (sticky.length === 0 || hasFleetKey(draft, 'Sticky'))
       if (!isOwn) return { ...withLines(draft, 'X-Fleet', [...lines, ...sticky]), ...facts }
@@ -90,6 +92,8 @@ type GroupPlacement = Omit<PlacedDraft, keyof Draft> & {
   readonly name: string
   readonly lines: readonly string[]
   readonly sticky: readonly string[]
+  /** `MachineOf=` takes the place of the unit's `MachineID=`, which the primary has too. */
+  readonly losesPin?: boolean
 }
 
 const unplaced = { sticky: [], companions: [], staysWithData: false, isAnchored: false } as const
@@ -105,25 +109,49 @@ function placeTogether(
   const companions = units.map(({ name }) => name)
   const primary = choosePrimary(units, withData, context)
   const [placement, sticky] = [colocationLines(units, primary), stickyLines(units, primary)]
+  const unpinned = findPinnedSharers(units, primary)
   // Plain units that the user has tied keep their text, so that taking them over restarts nothing.
-  const isTiedByUser = units.every(
-    ({ name, path }) => !isQuadletFile(path) && (name === primary || placement.get(name)?.length === 0),
-  )
+  const isTiedByUser =
+    unpinned.length === 0 &&
+    units.every(({ name, path }) => !isQuadletFile(path) && (name === primary || placement.get(name)?.length === 0))
   problems.push(...checkColocation(units, sources), ...warnOfTiedTemplates(units, primary))
   return tied.map((unit) => ({
     name: unit.name,
     lines: [
       ...instancePeerLines(unit, groups),
       ...(isTiedByUser ? [] : (placement.get(unit.name) ?? [])),
+      ...(unpinned.includes(unit.name) ? [`MachineOf=${primary}`] : []),
       ...sharedRuleLines(unit, units, primary),
       ...(unit.name === primary ? companionPortLines(units.filter(({ name }) => name !== primary)) : []),
     ],
     sticky: sticky.get(unit.name) ?? [],
+    losesPin: unpinned.includes(unit.name),
     companions,
     staysWithData: withData.has(unit.name),
     isAnchored: companions.some((name) => withData.has(name)),
   }))
 }
+
+/**
+ * The followers with `MachineID=` that write the same data as another unit. An agent lets only units that are tied by
+ * `MachineOf=` share data, and fleet forbids the two keys in one unit.
+ */
+function findPinnedSharers(units: readonly Draft[], primary: string): readonly string[] {
+  const keysOf = (unit: Draft): readonly string[] => describeUnit(unit).data.keys
+  const sharesData = (unit: Draft): boolean =>
+    units.some(
+      (other) => other !== unit && keysOf(other).some((key) => keysOf(unit).some((own) => dataOverlaps(own, key))),
+    )
+  return units
+    .filter(({ name }) => name !== primary && !isInstantiated(name) && !isInstantiated(primary))
+    .filter((unit) => readRequirements(unit.name, unit.options).machineId !== undefined && sharesData(unit))
+    .map(({ name }) => name)
+}
+
+const withoutPin = (draft: Draft): Draft => ({
+  ...draft,
+  options: draft.options.filter(({ section, name }) => section !== 'X-Fleet' || !/Machine(?:Boot)?ID$/.test(name)),
+})
 
 /**
  * The primary is placed first, and before its followers exist. So the primary gets the followers' highest
