@@ -70,6 +70,17 @@ it('containers: a Conflicts= glob does not make the units of a directory conflic
   expect(units[0]?.text.match(/^Conflicts=.*$/gm)).toEqual(['Conflicts=x.service'])
 })
 
+it('containers: a build context inside a writable mount is refused, because all files share one directory', () => {
+  const draft = translateQuadletSet(
+    setOf({
+      'a.container': '[Container]\nImage=docker.io/library/nginx\nVolume=./site:/site\n',
+      'b.build': '[Build]\nImageTag=localhost/b\nSetWorkingDirectory=file\nFile=site/in/Containerfile\n',
+    }),
+  )
+  const { units, problems } = buildClusterUnits(draft, new Map(draft.beside.map((path) => [path, { kind: 'folder' }])))
+  expect([units, problems[0]]).toMatchObject([[], { path: 'b.build', line: 4, kind: 'bad-value' }])
+})
+
 it('containers: a missing local file is reported with its line, and there are no units', () => {
   const { units, problems } = buildClusterUnits(
     translateQuadletSet(setOf(shop)),

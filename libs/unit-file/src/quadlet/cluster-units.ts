@@ -3,6 +3,8 @@
  * files that they reference are shipped by an extra unit, which writes them on that machine.
  */
 
+import { isPathWithin } from '@cluster/prelude'
+import { findLocalData } from '../fleet/local-data.ts'
 import { readOptionsOrEmpty } from '../fleet/read-options.ts'
 import { hashOptions } from '../fleet/unit-hash.ts'
 import { decodeBytes } from '../syntax/byte-text.ts'
@@ -14,7 +16,7 @@ import { dependsOnImpliedSettings, impliedSettingLines } from './implied-setting
 import { fileError, isError, type QuadletProblem } from './problem.ts'
 import { isCopyOfSharedNetwork, linkSharedResources, standInsFor } from './shared-resources.ts'
 import { isQuadletFile, type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
-import { fileNameOf, isDropInPath, selectUnitSources, systemdDropInsOf } from './unit-sources.ts'
+import { fileNameOf, findSourceLine, isDropInPath, selectUnitSources, systemdDropInsOf } from './unit-sources.ts'
 
 /** The input of `translateQuadletSet`: the files of one directory. */
 export type QuadletFileSet = {
@@ -101,6 +103,12 @@ export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
         return { severity: 'warning', kind: 'shared-resource', path, line: 1, message, remedy }
       }),
       ...sources.flatMap(outsideOf),
+      // `apply` builds from its own copy of the files, so only `buildClusterUnits` checks builds.
+      ...checkNestedPaths(
+        set,
+        services,
+        services.filter((service) => !isBuild(service)),
+      ),
     ].filter((problem) => isMeant(problem.path) && !isStandIn(problem)),
     beside: [...new Set(services.flatMap((service) => localPathsOf(service, place)))].sort(),
   }
@@ -165,6 +173,38 @@ export function kubeVolumeLines(
   return files.length > 0 && files.every(isStateless) ? ['X-KubeVolumes=none'] : []
 }
 
+const isBuild = ({ path }: QuadletService): boolean => path.endsWith('.build')
+
+/**
+ * Refuses the paths of `users` that lie strictly inside a writable mount of any service. A container could replace such
+ * a path with a link, which systemd or the engine would follow as root. A check before the start would lose the race
+ * against a running container. The source of the mount itself is safe: a container cannot replace it.
+ */
+function checkNestedPaths(
+  set: QuadletFileSet,
+  services: readonly QuadletService[],
+  users: readonly QuadletService[],
+): readonly QuadletProblem[] {
+  const place = placeOf(set)
+  const writable = services
+    .filter(({ text }) => text.includes(place))
+    .flatMap(({ text }) => findLocalData(readOptionsOrEmpty(text)))
+    .flatMap(({ source = '' }) => localPathsOf({ text: source.replaceAll(' ', '\\x20') }, place))
+  return users
+    .filter(({ path }) => isQuadletFile(path))
+    .flatMap((service) =>
+      [...new Set(localPathsOf(service, place))].flatMap((inner) => {
+        const outer = writable.find((each) => each !== inner && (each === '.' || isPathWithin(inner, each)))
+        if (outer === undefined) return []
+        const mount = outer === '.' ? 'the whole directory' : `./${outer}`
+        const { path, line } = findSourceLine(set.files, service.path, inner)
+        const message = `./${inner} lies inside ${mount}, which a container can write, so that container could replace it with a link to any file of the machine`
+        const remedy = `mount ${mount} read-only with :ro, or move ./${inner} out of the writable mount`
+        return [fileError('bad-value', path, line, message, remedy)]
+      }),
+    )
+}
+
 /** Reports references to paths outside the directory, because only its contents are shipped. */
 const outsideOf = ({ path, text }: QuadletFile): readonly QuadletProblem[] =>
   text.split('\n').flatMap((line, index): readonly QuadletProblem[] => {
@@ -191,6 +231,7 @@ export function buildClusterUnits(
   const all = [
     ...problems,
     ...services.flatMap((service) => checkRecreation(cluster, service)),
+    ...checkNestedPaths(set, services, services.filter(isBuild)),
     ...checkColocation(services.map(toFolderUnit), set.files),
     ...beside.flatMap((path) => {
       const remedy = 'add it to the folder of the Quadlet files, or write an absolute path that exists on the machines'
@@ -207,7 +248,7 @@ export function buildClusterUnits(
     const file = found.get(path)
     return file?.kind === 'file' ? file.bytes : undefined
   }
-  const units = withFiles(set, services, found).map((unit) =>
+  const units = withFiles(set, services, found, beside).map((unit) =>
     withLines(unit, 'Service', kubeVolumeLines(readOptionsOrEmpty(unit.text), placeOf(set), read)),
   )
   return { units: colocate(units, set.only, set.only === undefined ? new Map() : cluster), problems: all }
@@ -218,13 +259,14 @@ function withFiles(
   set: QuadletFileSet,
   services: readonly QuadletService[],
   found: ReadonlyMap<string, LocalFile>,
+  named: readonly string[],
 ): readonly QuadletUnit[] {
   if (found.size === 0) return services
   // Each instance of a template gets its own files unit, so that they can run on different machines.
   const name = `${set.name}-files${set.only?.includes('@.') === true ? '@' : ''}.service`
   const writer = {
     name,
-    text: `[Unit]\nDescription=Files of ${set.name}\n\n${renderFileWriterService(placeOf(set), found)}`,
+    text: `[Unit]\nDescription=Files of ${set.name}\n\n${renderFileWriterService(placeOf(set), found, named)}`,
   }
   // The hash changes the unit's text when the files change, so `start --replace` restarts it and waits for it.
   const version = `X-Files=${hashOptions(readOptionsOrEmpty(writer.text))}`

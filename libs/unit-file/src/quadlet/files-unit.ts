@@ -25,7 +25,8 @@ const warningPrefix = 'warning: '
  * checksums of earlier submissions, because a restore of the data brings such a version back.
  *
  * The script runs as root in directories that containers can write, so it follows no symbolic link there: `enter`
- * verifies the working directory, and files are prepared in `$state` and then renamed.
+ * verifies the working directory, and files are prepared in `$state` and then renamed. The container engine does
+ * follow links, so `refuselink` fails the start at a link that a container of an earlier version has left.
  */
 const functions = `
 warn() { printf '${warningPrefix}%s %s\\n' "$root\${path#.}" "$1"; }
@@ -55,6 +56,16 @@ prune() {
       if [ "$(checksum "$name")" = "$oldsum" ]; then rm "$name"; else warn 'is no longer submitted, but stays: it was changed on this machine'; fi
     fi
     rm -f "$record" "$record.earlier"
+  done
+}
+refuselink() {
+  path=./$1
+  while [ "$path" != . ]; do
+    if [ -L "$root/$path" ]; then
+      printf '%s is a symbolic link, which a container may have made; remove the link on this machine, then restart this unit\\n' "$root\${path#.}" >&2
+      exit 1
+    fi
+    path=\${path%/*}
   done
 }
 mountsource() { if exists "$root/$1"; then ismissing=; else ismissing=yes; fi; }
@@ -93,10 +104,16 @@ file() {
  *
  * A file is written or removed only if the submission has changed and the file on the machine has not. If both have, the
  * file and its record stay, and the log of each run has a warning.
+ *
+ * @param named the paths that the units name, some of which may lie inside others
  */
-export function renderFileWriterService(place: string, found: ReadonlyMap<string, LocalFile>): string {
+export function renderFileWriterService(
+  place: string,
+  found: ReadonlyMap<string, LocalFile>,
+  named: readonly string[] = [],
+): string {
   const lines = ['[Service]', 'Type=oneshot', 'RemainAfterExit=yes', 'ExecStart=/bin/sh -e', 'StandardInput=data']
-  const input = base64Lines(renderScript(place, found, ['.']))
+  const input = base64Lines(renderScript(place, found, ['.'], named))
   return [...lines, ...input.map((line) => `StandardInputData=${line}`)].join('\n')
 }
 
@@ -123,9 +140,15 @@ const isMountSource = (path: string, found: ReadonlyMap<string, LocalFile>): boo
   path === '.' || (found.has(path) && !['.', ...parentsOf(path)].some((parent) => found.has(parent)))
 
 /** @param scope the directories in which files that are no longer submitted are removed */
-function renderScript(place: string, found: ReadonlyMap<string, LocalFile>, scope: readonly string[]): Uint8Array {
+function renderScript(
+  place: string,
+  found: ReadonlyMap<string, LocalFile>,
+  scope: readonly string[],
+  named: readonly string[] = [],
+): Uint8Array {
   const patterns = scope.map((path) => `${quoted(path === '.' ? './' : `./${path}/`)}*`)
   const entries = withParents(found)
+  const sources = [...found.keys()].filter((path) => named.includes(path) || isMountSource(path, found))
   const script = [
     functions,
     `inscope() { case $path in ${["''", ...patterns].join('|')}) ;; *) return 1 ;; esac; }`,
@@ -133,6 +156,7 @@ function renderScript(place: string, found: ReadonlyMap<string, LocalFile>, scop
     'mkdir -p "$state"; chmod 700 "$state"; exec 9> "$state/lock"; flock 9; rm -f "$new"; : > "$state/conflicts"',
     `[ -d ${quoted(place)} ] || rm -f "$state"/*.record`,
     `mkdir -p ${quoted(place)}; cd -P ${quoted(place)}; root=$PWD; echo "${firstLogLine}$root"`,
+    ...sources.sort().map((path) => `refuselink ${quoted(path)}`),
     `prune ${entries.map(([path]) => recordNameOf(path)).join(' ')}`,
     ...entries.flatMap(([path, file]) => [
       // A container cannot delete the source of its mount. If that is gone, an operator asks for a fresh copy.

@@ -1,5 +1,6 @@
 /** The script that ships files, run by a real shell. */
 import { execFileSync } from 'node:child_process'
+import { hash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { beforeEach, expect, it } from 'vitest'
@@ -19,15 +20,15 @@ beforeEach(() => {
 })
 
 /** Runs the unit, and returns its warnings. */
-function ship(files: Readonly<Record<string, string | LocalFile>>): readonly string[] {
+function ship(files: Readonly<Record<string, string | LocalFile>>, named?: readonly string[]): readonly string[] {
   const found = Object.entries(files).map(([path, file]): [string, LocalFile] => [
     path,
     typeof file === 'string' ? { kind: 'file', bytes: Buffer.from(file) } : file,
   ])
-  const input = readOptionsOrEmpty(renderFileWriterService(place, new Map(found)))
+  const input = readOptionsOrEmpty(renderFileWriterService(place, new Map(found), named))
     .filter(({ name }) => name === 'StandardInputData')
     .map(({ value }) => Buffer.from(value, 'base64'))
-  const log = execFileSync('/bin/sh', ['-e'], { input: Buffer.concat(input), encoding: 'utf8' })
+  const log = execFileSync('/bin/sh', ['-e'], { input: Buffer.concat(input), encoding: 'utf8', stdio: 'pipe' })
   return fileWriterWarnings(['warning: of an earlier run', ...log.replaceAll(`${place}/`, '').split('\n')])
 }
 
@@ -132,6 +133,29 @@ it('follows no link that a container has made', () => {
   const warnings = ship({ conf, 'conf/a': '2', 'conf/sub': { ...conf, mode: 0o777 }, 'conf/sub/b': '2' })
   expect([read('../etc/b'), read('../etc/c'), modeOf('../etc')]).toEqual(['1', '1', 0o755])
   expect(warnings).toHaveLength(2)
+})
+
+it.each(['site/in', 'site/in/deep'])('fails if a link has replaced the mount source %s or its parent', (source) => {
+  ship({ site: conf, 'site/other': '' })
+  fs.symlinkSync('/', `${place}/site/in`)
+  const input = renderSeedScript(place, new Map([[source, conf]]))
+  const message = `${place}/site/in is a symbolic link`
+  expect(() => execFileSync('/bin/sh', ['-e'], { input, stdio: 'pipe' })).toThrow(message)
+  expect(() => ship({ site: conf, [source]: conf }, ['site', source])).toThrow(message)
+})
+
+it('reads no file through a link that appears after the test for links', () => {
+  ship({ conf, 'conf/a': '1' })
+  write('../secret', 'secret')
+  const race = `function [ { builtin [ "$@" || return; test "$*" != '! -L ./a ]' || ln -sf ../../secret a; }\n`
+  const found = new Map<string, LocalFile>([
+    ['conf', conf],
+    ['conf/a', { kind: 'file', bytes: Buffer.from('2') }],
+  ])
+  const input = Buffer.concat([Buffer.from(race), renderSeedScript(place, found)])
+  const log = execFileSync('bash', ['-e'], { input, encoding: 'utf8', stdio: 'pipe' })
+  expect(read('conf/a')).toBe('secret')
+  expect(log).not.toContain(hash('sha256', 'secret'))
 })
 
 it('lets units that share a directory seed their own mounts, and remove only their own files', () => {

@@ -692,6 +692,43 @@ describe('files', () => {
   })
 })
 
+describe('a path inside a writable mount', () => {
+  const site = { 'site/in/Containerfile': 'FROM scratch', 'site/a.env': 'A=1', 'site2/a': '' }
+  const withOuter = (outer: string, inner: string): Files => ({
+    ...site,
+    'a.container': container(outer),
+    'b.container': container(inner),
+  })
+
+  it.each([
+    ['Volume=./site:/s', 'Volume=./site/in:/in', 'site/in lies inside ./site'],
+    ['Volume=./site/:/s', 'Volume=./site2/../site/in:/in:ro', 'site/in lies inside ./site'],
+    [
+      'Mount=type=bind,source=./site,target=/s',
+      'Mount=type=bind,src=./site/in,target=/in',
+      'site/in lies inside ./site',
+    ],
+    ['Volume=./site:/s', 'EnvironmentFile=site/a.env', 'site/a.env lies inside ./site'],
+    ['Volume=.:/s', 'Volume=./site:/in:ro', 'site lies inside the whole directory'],
+  ])('is refused, because a container could replace it with a link: %s and %s', (outer, inner, message) =>
+    expect(errorsOf(withOuter(outer, inner))).toEqual([expect.stringContaining(`b.container:3: ./${message}, `)]),
+  )
+
+  it.each([
+    ['Volume=./site:/s', 'Volume=./site:/s\nVolume=./site2:/t'],
+    ['Volume=./site:/s:ro', 'Volume=./site/in:/in\nEnvironmentFile=site/a.env'],
+  ])('is not found in %j and %j', (outer, inner) => expect(errorsOf(withOuter(outer, inner))).toEqual([]))
+
+  it('is built from the submitted files, which no container can change', () => {
+    const built = build({
+      ...site,
+      'a.container': container('Volume=./site:/s'),
+      'b.build': '[Build]\nImageTag=localhost/b\nSetWorkingDirectory=file\nFile=site/in/Containerfile\n',
+    })
+    expect(textOf(built, 'b-build.service')).not.toContain('/var/lib/fleet/files/shop')
+  })
+})
+
 describe('refusals', () => {
   const withFile = { 'a.service': service('File=x') }
   const megabyte = (fill: number) => new Uint8Array(2 ** 20).fill(fill)

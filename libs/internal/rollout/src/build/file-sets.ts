@@ -74,7 +74,14 @@ export function attachFiles(drafts: readonly Draft[], context: FileContext): rea
     const allNeeds = [...needs, ...findProgramNeeds(draft, pendingFileSetDirectory, context)]
     const { isExcluded, problems } = readBuildExclusions(context.tree, draft, context.place)
     context.problems.push(...problems)
-    return withFileSet(withArchitecture(loading, allNeeds, context), isData, { ...context, expand, images, isExcluded })
+    // Root runs a build, so a build must not read a directory in which a container can put links.
+    const usesData = (path: string): boolean => !draft.path.endsWith('.build') && isData(path)
+    return withFileSet(withArchitecture(loading, allNeeds, context), usesData, {
+      ...context,
+      expand,
+      images,
+      isExcluded,
+    })
   })
 }
 
