@@ -700,7 +700,9 @@ it('secret set names the lines of a .env that systemd or podman reads differentl
   const quoted = (await type('secret set --yes shop/app.env', `${plain}D = hunter\n`)).stderr
   expect(quoted).toMatch(/^Note: these lines of app\.env suit a service, .*: 3, 4(?:,| and) 5\n/)
   expect(quoted).not.toMatch(/hunter|Warning/)
-  const forBoth = '# comment\nA="old"\nA=hunter\n  B=hunter two\r\nC=\n'
+  const development = (await type('secret set --yes shop/app.env', 'A=b\nNODE_ENV=development\n')).stderr
+  expect(development).toMatch(/^Warning: line 2 of app\.env sets NODE_ENV/)
+  const forBoth = '# comment\nA="old"\nA=hunter\n  B=hunter two\r\nC=\nNODE_ENV=test\nNODE_ENV=production\n'
   expect((await type('secret set --yes shop/app.env', forBoth)).stderr).not.toMatch(/Warning|Note/)
   expect((await type('secret set --yes shop/script', dotenv)).stderr).not.toContain('Warning')
 })

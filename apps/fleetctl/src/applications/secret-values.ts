@@ -66,7 +66,7 @@ export function warnOfDotenv(
   units: readonly (readonly UnitOption[])[],
 ): void {
   if (!isDotenvName(name)) return
-  const { differingLines, containerLines, portLine } = checkDotenv(Buffer.from(value).toString())
+  const { differingLines, containerLines, portLine, nodeEnvLine } = checkDotenv(Buffer.from(value).toString())
   const quoted = joinTruncated(containerLines.map(String), 10)
   const reader = findDotenvReader(name, units)
   if (differingLines.length > 0)
@@ -92,5 +92,11 @@ export function warnOfDotenv(
       context,
       `Warning: line ${portLine} of ${name} sets PORT, which in EnvironmentFile= overrides the port that the cluster assigns.`,
       '  If the unit has Port=, remove that line, and store it again.',
+    )
+  if (nodeEnvLine !== undefined)
+    printStderr(
+      context,
+      `Warning: line ${nodeEnvLine} of ${name} sets NODE_ENV, which in EnvironmentFile= overrides Environment=NODE_ENV=production.`,
+      '  To run in production mode, remove that line, and store it again.',
     )
 }

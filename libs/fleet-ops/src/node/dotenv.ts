@@ -9,6 +9,8 @@ export type DotenvFindings = {
   readonly containerLines: readonly number[]
   /** The line that sets `PORT`. A variable of `EnvironmentFile=` overrides the port that the cluster assigns. */
   readonly portLine: number | undefined
+  /** The line that sets `NODE_ENV` to another value than the `production` of a generated unit, which it overrides. */
+  readonly nodeEnvLine: number | undefined
 }
 
 /** Finds the lines of a `.env` file that have an unexpected effect in `EnvironmentFile=`. Lines count from 1. */
@@ -27,6 +29,8 @@ export function checkDotenv(text: string): DotenvFindings {
     differingLines: linesWhere(differs),
     containerLines: linesWhere((name, index) => !differs(name) && differsInContainer(name, index)),
     portLine: bySystemd.has('PORT') ? names.lastIndexOf('PORT') + 1 : undefined,
+    nodeEnvLine:
+      (bySystemd.get('NODE_ENV') ?? 'production') === 'production' ? undefined : names.lastIndexOf('NODE_ENV') + 1,
   }
 }
 
