@@ -106,10 +106,8 @@ export async function applyDirectory(
     return printErrorLines(context, 'Nothing done')
   }
   const { plan, content } = planned.value
-  for (const [secret, value] of Object.entries(secrets)) {
-    const units = content.revision.groups.map(({ text }) => readOptionsOrEmpty(text))
-    warnOfDotenv(context, secret, value, units)
-  }
+  const units = secretFiles.size === 0 ? [] : content.revision.groups.map(({ text }) => readOptionsOrEmpty(text))
+  for (const [secret, value] of Object.entries(secrets)) warnOfDotenv(context, secret, value, units)
   const { application: name, newStorage, areImagesCurrent, inputs, publishedPorts, newlyReadable } = plan
   // The question names the units that leave, so a typed answer covers their removal.
   const mayPrune = flags.prune || !flags.yes
