@@ -121,6 +121,15 @@ it('a backup that breaks off fails with its reason, and leaves the earlier file'
   expect([readdirSync(folder), readFileSync(join(folder, 'file'), 'utf8')]).toEqual([['file'], 'earlier'])
 })
 
+it.each(['list', 'ls'])('backup %s is not taken for the name of a file', async (word) => {
+  const { cluster } = await readOnlyEmptyWorld()
+  const backup = (): never => expect.unreachable('no backup is made')
+  expect(await fleetctlIn(worldAround(cluster, { ...cluster.client, backup }), ['backup', word])).toMatchObject({
+    exit: 2,
+    stderr: expect.stringContaining(`./${word}`),
+  })
+})
+
 it('auth password reads the password without echo', async () =>
   expect(await changesBy('auth password --yes ann', { stdin: 'echoed', password: 'hidden' })).toEqual(['ann:hidden']))
 

@@ -8,6 +8,9 @@ import { defineFleetCommand } from '../fleet-command.ts'
 import { printStderr, printUsage, refusal } from '../print/messages.ts'
 import { keyRotationPreview } from '../shared/exposed-secrets.ts'
 
+/** Words that a user takes for subcommands, and hardly means as the name of a file. */
+const verbs = ['list', 'ls', 'show', 'status', 'verify']
+
 export const command = defineFleetCommand({
   usage: '[FILE] | --nightly | key [--new]',
   description:
@@ -32,6 +35,12 @@ export const command = defineFleetCommand({
     const { io, fleet, signal } = context
     if ((flags.new && file !== 'key') || (flags.nightly && file !== undefined))
       return printUsage(context, '--new needs "key", and --nightly takes no arguments', 'backup key --new')
+    if (file !== undefined && verbs.includes(file))
+      return printUsage(
+        context,
+        `"backup" has no subcommand "${file}". To write the cluster's backup to a file of that name, write ./${file}\n` +
+          'See "fleetctl data list" for the backups of units.',
+      )
     if (flags.dryRun && !flags.new) return printUsage(context, '--dry-run needs --new', 'backup key --new --dry-run')
     const ended = await confirm(context, flags, { ...keyRotationPreview, isHarmless: !flags.new })
     if (ended !== undefined) return ended
