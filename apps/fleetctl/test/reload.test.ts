@@ -67,7 +67,7 @@ describe('apply', () => {
       systemd.calls().filter((call) => /^(?:re)?start /.test(call) && call.endsWith(unit)),
     )
 
-  it('fails the update of a mount that is in use, and status says so until the remedy is followed', async () => {
+  it('fails the update of a mount that is in use, and rolls back without another unmount', async () => {
     const mount = (what: string) => `[Mount]\nWhat=${what}\nWhere=/srv\nType=nfs\n[X-Fleet]\nMinReadySec=1\n`
     const world = await worldWith({ 'shop/srv.mount': mount('old:/srv'), 'next/srv.mount': mount('new:/srv') })
     await apply(world)
@@ -76,7 +76,8 @@ describe('apply', () => {
     expect([exit, stdout + stderr]).toEqual([1, expect.stringContaining('/srv is in use and cannot be unmounted')])
     await advance(world, 60_000)
     const status = await fleetctlIn(world, ['status'])
-    expect([status.exit, status.stdout]).toEqual([1, expect.stringContaining('is in use')])
+    expect(calls(world, 'srv.mount').filter((call) => call.startsWith('restart'))).toHaveLength(1)
+    expect([status.exit, status.stdout]).toEqual([1, expect.stringMatching(/1 ready.*was rolled back.*is in use/s)])
     for (const { systemd } of world.cluster.machines) systemd.allow('srv.mount')
     expect((await fleetctlIn(world, ['apply', '--yes', '--retry', '--name', 'shop', 'next/'])).exit).toBe(0)
     expect((await fleetctlIn(world, ['status'])).exit).toBe(0)

@@ -13,8 +13,10 @@ import { type ManagedUnit, unitFileHashAtLaunch } from './unit-fsm.ts'
  * - `restore`: the registry has the end of a run of the new text, as after the rollback of a oneshot. The unit is loaded
  *   afresh, so that systemd forgets the other run, and it does not run.
  * - `await-end`: a rollback forbids a run, and the reporter has yet to record that end.
+ * - `revert`: a mount in use could not be unmounted for another text, and still has this one. A start changes nothing on
+ *   the machine, but replaces the failed job.
  */
-export type TextChange = 'settings' | 'reload' | 'restore' | 'await-end' | 'restart'
+export type TextChange = 'settings' | 'reload' | 'restore' | 'await-end' | 'revert' | 'restart'
 
 export type TextChangeInput = {
   readonly stored: RegistryUnit
@@ -30,6 +32,9 @@ export function textChangeOf({ stored, state, runtime, optionsOf, here }: TextCh
   // A reload that has failed may have taken part of its files, so the way back is a reload, too.
   const isPartlyReloaded = state.reload !== undefined && state.reload.hash !== launchedHash
   if (launchedHash === undefined || (launchedHash === stored.hash && !isPartlyReloaded)) return undefined
+  const isStillMounted =
+    stored.name.endsWith('.mount') && runtime.activeState === 'active' && runtime.job?.result === 'failed'
+  if (isStillMounted && state.replacedHash === stored.hash) return 'revert'
   const before = optionsOf(launchedHash)
   const change = before === undefined ? 'restart' : classifyUnitChange(before, stored.options)
   if ((change === 'none' || change === 'settings') && !isPartlyReloaded) return 'settings'
@@ -74,6 +79,7 @@ function stepsForTask(task: AgentStep, change: TextChange | undefined): readonly
   if (change === 'settings' && task.kind === 'load') return [{ ...task, keepsRun: true }]
   if ((change === 'settings' || change === 'reload') && task.kind === 'restart') return []
   if (change === 'await-end' && (task.kind === 'load' || task.kind === 'restart')) return []
+  if (change === 'revert' && task.kind === 'restart') return [{ ...task, kind: 'start' }]
   if (change === 'restore' && task.kind === 'load') return []
   if (change === 'restore' && task.kind === 'restart') {
     const step = { unit: task.unit, reason: 'the unit has already run to its end with this unit file' }

@@ -75,6 +75,8 @@ export type ManagedUnit = {
   readonly resumedInvocation?: string | undefined
   /** The invocation that the unit had when its text was replaced, while it was not launched. */
   readonly outdatedInvocation?: string | undefined
+  /** Hash of the text that the current invocation ran before the agent first restarted it for another text. */
+  readonly replacedHash?: string | undefined
   /** The unit counts as launched only because another machine has reported its end. */
   readonly hasEndedElsewhere?: true | undefined
 }
@@ -209,6 +211,7 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
           ? unit.lifecycle
           : { kind: 'launched', hash: unitFileHashOnDisk(unit), launchedHash },
       startJob: { kind: 'queued', id: jobId },
+      replacedHash: unit.replacedHash ?? unitFileHashAtLaunch(unit),
       takenOrder: order,
       reload: undefined,
       hasEndedElsewhere: undefined,
@@ -284,6 +287,7 @@ function afterObservation(unit: ManagedUnit, observed: Observed): ManagedUnit {
     ...(begunWith === undefined ? unit : withLaunchedHash(unit, begunWith)),
     reload: isSameRun ? unit.reload : undefined,
     resumedInvocation: isSameRun ? unit.resumedInvocation : undefined,
+    replacedHash: isSameRun ? unit.replacedHash : undefined,
     invocation: runtime?.invocationId,
     hasEndedElsewhere: runtime?.invocationId === undefined ? unit.hasEndedElsewhere : undefined,
     refusal: isDestroyed ? undefined : unit.refusal,

@@ -45,8 +45,9 @@ export function runOf(state: UnitState): Run {
   const status = unitStatusOf({ state })
   const check = health?.status === 'passing' || health?.text === undefined ? undefined : { text: health.text }
   // The old run serves on after a failed reload, or the restart of a mount in use, but it will never have the new text.
+  // While the unit is outdated, a failed restart was for an earlier text.
   const keepsOldText =
-    (isOutdated === true && reason?.kind === 'reload-failed') || (job?.kind === 'restart' && reason?.kind === 'busy')
+    isOutdated === true ? reason?.kind === 'reload-failed' : job?.kind === 'restart' && reason?.kind === 'busy'
   const failedChange = keepsOldText ? { hash: state.hash, problem: problemOf(reason) } : undefined
   const meaning = reason && reasonMeanings[reason.kind]
   const refused =
