@@ -6,8 +6,7 @@ import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DaemonError } from '@cluster/daemon'
 import { writeFileAtomic } from '@cluster/fs'
-import { isUtf8Password } from '@cluster/kv-server/internal'
-import type { Logger } from '@cluster/prelude'
+import { isIntactUtf8, type Logger } from '@cluster/prelude'
 
 export type RootPasswordReset = { readonly password: string; readonly markUsed: () => Promise<void> }
 
@@ -25,7 +24,7 @@ export async function readRootPasswordReset(
   )
   const [password = ''] = text.split(/\r?\n/)
   if (password === '') throw new DaemonError('daemon/bad-config', `${file} has no password in its first line`, { hint })
-  if (!isUtf8Password(password)) throw new DaemonError('daemon/bad-config', `${file} is not valid UTF-8`, { hint })
+  if (!isIntactUtf8(password)) throw new DaemonError('daemon/bad-config', `${file} is not valid UTF-8`, { hint })
   const [marker, version] = [join(dataDirectory, '.root-password-reset'), `${mtimeNs}\n`]
   if ((await readFile(marker, 'utf8').catch(() => '')) !== version)
     return { password, markUsed: () => writeFileAtomic(marker, version, { mode: 0o600, fsync: true }) }

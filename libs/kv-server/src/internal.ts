@@ -3,7 +3,6 @@
  * @packageDocumentation
  */
 export { applySnapshotLimitDefaults, defaultTiming, proposalTimeoutMsFor } from '@cluster/replica/internal'
-export { isUtf8Password } from './auth/passwords.ts'
 export { createV3AuthReader } from './auth/v3-state.ts'
 export { isSnapshot, openSnapshot, readSnapshot, writeEtcdSnapshot } from './backups.ts'
 export { bootstrap, deriveInitialMembers, deriveMemberAndClusterId, type MemberSettings } from './bootstrap.ts'

@@ -6,7 +6,8 @@ import { lchown, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { confirm, confirmationFlags, type FlagValues, stringFlag } from '@cluster/cli'
 import { flushDirectory } from '@cluster/fs'
-import { isUtf8Password, startRequestFiles } from '@cluster/kv-server/internal'
+import { startRequestFiles } from '@cluster/kv-server/internal'
+import { isIntactUtf8 } from '@cluster/prelude'
 import { exitCode, type KvctlContext } from '../command.ts'
 import { copyDataDirectory } from '../copy-directory.ts'
 import { inspectDataDirectory, withFileErrors } from '../data-directory.ts'
@@ -144,7 +145,7 @@ export const resetRootPassword = defineKvctlCommand({
     await refuseOnFleetMember(service)
     const password = await readPassword('New password: ')
     if (password === '') throw kvctlError('the password is empty', 'type one, or give it as the first line of stdin')
-    if (!isUtf8Password(password)) throw kvctlError('the password is not valid UTF-8', 'choose another one')
+    if (!isIntactUtf8(password)) throw kvctlError('the password is not valid UTF-8', 'choose another one')
     await restartWith(service, startRequestFiles.rootPassword, password)
     io.stdout.write('The password of root is reset.\n')
     return exitCode.done

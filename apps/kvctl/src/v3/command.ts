@@ -1,7 +1,7 @@
 /** What the v3 commands share: their context, exit codes and error handling. @see docs/rules/etcd-v3.md §11 */
 import { type Command, type CommandDeclaration, defineCommand, type Flags } from '@cluster/cli'
 import { GrpcError } from '@cluster/grpc'
-import { isClusterError } from '@cluster/prelude'
+import { isClusterError, isIntactUtf8 } from '@cluster/prelude'
 import { exitCode, type SystemAdapters } from '../command.ts'
 import { KvctlError } from '../failure.ts'
 import type { V3Flags } from './flags.ts'
@@ -67,7 +67,7 @@ export const defineV3Command = <F extends Flags = Record<never, never>>(
  * different keys would become one. The message does not quote the text, which may be a password.
  */
 export function requireUtf8(values: readonly unknown[]): void {
-  if (!values.some((value) => typeof value === 'string' && value.includes('\uFFFD'))) return
+  if (values.every((value) => typeof value !== 'string' || isIntactUtf8(value))) return
   const hint = 'give a value to "put" on standard input, and a key to "txn", as in: get "key\\xff"'
   throw failure('an argument is not valid UTF-8, or contains U+FFFD', v3Exit.badArguments, hint)
 }

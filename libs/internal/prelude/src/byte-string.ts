@@ -23,6 +23,9 @@ export function byteStringOf(text: Text): ByteString {
   return portableLatin1Codec.latin1Slice(bytes, 0, bytes.length)
 }
 
+/** Whether decoded text was surely valid UTF-8. Decoding replaces every invalid byte with U+FFFD, so different inputs match. */
+export const isIntactUtf8 = (text: string): boolean => text.isWellFormed() && !text.includes('\uFFFD')
+
 /** Decodes a byte string as UTF-8. Invalid sequences become U+FFFD. */
 export function decodeUtf8ByteString(byteString: ByteString): Text {
   const plain: string = byteString

@@ -8,7 +8,14 @@ export { type ArgumentChecker, type ArgumentRule, argumentRules, createArgumentC
 export { assert, InvariantError } from './assert.ts'
 export { type Backoff, backoffMs, jitteredBackoffMs } from './backoff.ts'
 export type { Brand } from './brand.ts'
-export { type ByteString, byteStringOf, decodeUtf8ByteString, type Text, utf8SequenceLength } from './byte-string.ts'
+export {
+  type ByteString,
+  byteStringOf,
+  decodeUtf8ByteString,
+  isIntactUtf8,
+  type Text,
+  utf8SequenceLength,
+} from './byte-string.ts'
 export { type Channel, createChannel } from './channel.ts'
 export {
   ClusterError,

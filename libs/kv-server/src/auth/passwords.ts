@@ -13,9 +13,6 @@ import { systemTimers, type Timers } from '@cluster/replica/internal'
 import { createPasswordCheckQueue } from './password-check-queue.ts'
 import { createAuthFailureThrottle } from './refusal-queue.ts'
 
-/** Whether a decoded password may be set. Decoding replaces every invalid byte with U+FFFD, which would then match others. */
-export const isUtf8Password = (password: string): boolean => password.isWellFormed() && !password.includes('\uFFFD')
-
 /** Hashes passwords and compares them with hashes. Passwords are bytes, one character each. */
 export interface PasswordHasher {
   /**

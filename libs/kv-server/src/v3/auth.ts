@@ -2,13 +2,8 @@
 import { randomBytes } from 'node:crypto'
 import { type EtcdErrorName, type EtcdRequest, etcdError } from '@cluster/etcd-api'
 import { GrpcError, type ServerCall } from '@cluster/grpc'
-import { byteStringOf, createSerialQueue, isClusterError } from '@cluster/prelude'
-import {
-  isUtf8Password,
-  type PasswordChecker,
-  type PasswordCheckResult,
-  type PasswordHasher,
-} from '../auth/passwords.ts'
+import { byteStringOf, createSerialQueue, isClusterError, isIntactUtf8 } from '@cluster/prelude'
+import { type PasswordChecker, type PasswordCheckResult, type PasswordHasher } from '../auth/passwords.ts'
 import { changeV3Auth, isRoot, noTokenKey, root, type V3AuthDraft, type V3AuthState } from '../auth/v3-state.ts'
 import { readMembers } from '../membership.ts'
 import { NotCommittedError } from '../replica/commit.ts'
@@ -96,7 +91,7 @@ export function createAuthService(context: V3Context, options: AuthServiceOption
       check(hashPattern.test(hash), 'invalidAuthManagement')
       return hash
     }
-    if (!isUtf8Password(password)) {
+    if (!isIntactUtf8(password)) {
       const details = 'etcdserver: the password is not valid UTF-8; choose another one, or set the locale to UTF-8'
       throw new GrpcError('grpc/invalid-argument', details, { details })
     }
