@@ -249,7 +249,7 @@ describe('the options of a server', () => {
     await expect(fill()).rejects.toThrow('quota')
     await expectStatuses(listeners[0], { 'GET /health': 503, 'GET /health?exclude=NOSPACE': 200 })
     expect((await local.status({})).errors).toEqual(['etcdserver: mvcc: database space exceeded'])
-    await expect.poll(problemsOf, { timeout: 30_000 }).toContain('the store is at its quota')
+    await expect.poll(problemsOf, { timeout: 30_000 }).toContain('the store has used up its quota, or nearly')
 
     await expectStatuses(listeners[0], { 'DELETE /v2/keys/full?recursive=true': 200, 'GET /health': 200 })
     await expectStatuses(listeners[0], { 'PUT /v2/keys/a': 201 })

@@ -17,7 +17,7 @@ export function findQuotaProblems(v3: MvccReplica): Readonly<Record<string, stri
   const problems: Record<string, string> = {}
   if (isQuotaUsedUp(v3) || v3.freeBytes() < v3.quotaBytes * lowShare)
     problems['quota'] =
-      'the store is at its quota: writes that do not fit are refused; delete keys, or compact the v3 history'
+      'the store has used up its quota, or nearly: writes that do not fit are refused; delete keys, or compact the v3 history'
   if (v3.store.alarms.some(({ type }) => type === 'no-space'))
     problems['alarm'] =
       'the NOSPACE alarm is active: v3 writes are refused; make room within the quota, then run "kvctl v3 alarm disarm"'
