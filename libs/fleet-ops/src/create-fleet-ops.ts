@@ -312,7 +312,13 @@ async function* stop({ context, name, timeoutMs }: Call): OperationEvents<FleetO
 
 async function* waitFor({ context, name, timeoutMs }: Call, condition: WaitCondition): OperationEvents<FleetOpsEvent> {
   const holds = typeof condition === 'function' ? condition : preconditions[condition]
-  const check = (_: string, status: UnitWithStates) => ({ isDone: holds(status) })
+  const check = (_: string, status: UnitWithStates) => {
+    const answer: unknown = holds(status)
+    // A promise is truthy, so it would end the wait at once.
+    if (answer instanceof Promise)
+      throw new FleetOpsError('fleet-ops/invalid-argument', 'condition must return true or false, not a promise')
+    return { isDone: Boolean(answer) }
+  }
   const [late] = yield* pollUnits(context, { names: [name], goal: 'condition', check, timeoutMs })
   if (late !== undefined) throw timeoutError(late, 'meet the condition')
   if (condition !== 'running') return true

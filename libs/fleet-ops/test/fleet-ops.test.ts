@@ -159,6 +159,13 @@ it('stop resolves when the unit has stopped, and again when there is nothing to 
   await wait(fleet.waitFor('web', 'stopped'))
 })
 
+it('waitFor refuses a condition that returns a promise', async () => {
+  const { fleet, wait } = await setUp()
+  await wait(fleet.start('web', service('/bin/web')))
+  const waiting = Reflect.apply(fleet.waitFor, undefined, ['web', async () => false])
+  await expect(wait(waiting)).rejects.toMatchObject({ code: 'fleet-ops/invalid-argument' })
+})
+
 it('submit does not replace a launched unit', async () => {
   const { fleet, wait } = await setUp()
   await wait(fleet.start('web', service('/bin/v1')))
