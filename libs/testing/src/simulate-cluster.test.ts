@@ -65,6 +65,17 @@ it('operations are unavailable while no machine runs, and after the cluster is c
   await expect(cluster.ops.listUnits()).rejects.toMatchObject({ code: 'fleet-ops/unavailable' })
 })
 
+it('an aborted call fails as with a real cluster', async () => {
+  await using cluster = await simulateCluster({ machines: 1 })
+  const signal = AbortSignal.abort()
+  for (const call of [
+    () => cluster.ops.listUnits(undefined, { signal }),
+    () => cluster.ops.start('web', web, { signal }),
+  ])
+    await expect(call()).rejects.toMatchObject({ code: 'fleet-ops/aborted' })
+  expect(await cluster.ops.listUnits()).toEqual([])
+})
+
 it('closing the operations leaves the units running', async () => {
   await using cluster = await simulateCluster({ machines: 1 })
   await cluster.ops.start('web', web)

@@ -1,5 +1,6 @@
 /** A transport without a network: it calls the API's HTTP handler in the same process. */
 import { createMessageSocketPair, type Handler, type HttpBody } from '@cluster/http'
+import { FleetApiError } from './errors.ts'
 import type { FleetTransport } from './transport.ts'
 import { decodeWarningHeader, errorCodeHeader } from './warning.ts'
 
@@ -15,6 +16,7 @@ export const createInProcessTransport =
     isWebSocket,
     signal = new AbortController().signal,
   }) => {
+    throwIfAborted(signal)
     const url = new URL(path, 'http://local')
     const response = await handler({
       method,
@@ -27,6 +29,8 @@ export const createInProcessTransport =
       signal,
     })
     const { status, headers = [] } = response
+    // The handler answers an abort as it does a failure of the store.
+    if (status >= 500) throwIfAborted(signal)
     const warnings = headers.flatMap(([name, value]) => (name === 'Warning' ? decodeWarningHeader(value) : []))
     if (isWebSocket && response.onWebSocket !== undefined) {
       const [socket, far] = createMessageSocketPair()
@@ -40,6 +44,10 @@ export const createInProcessTransport =
     for await (const chunk of stream) text += decoder.decode(chunk, { stream: true })
     return { status, body: text, warnings, errorCode: headers.find(([name]) => name === errorCodeHeader)?.[1] }
   }
+
+function throwIfAborted(signal: AbortSignal): void {
+  if (signal.aborted) throw new FleetApiError('fleet-api/aborted', 'the request was aborted', { cause: signal.reason })
+}
 
 async function* chunksOf(body: HttpBody): AsyncGenerator<Uint8Array> {
   const chunks = typeof body === 'string' || body instanceof Uint8Array ? [body] : body
