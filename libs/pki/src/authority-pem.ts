@@ -8,7 +8,7 @@ import { joinPem } from './pem.ts'
 
 /**
  * The text from which `readAuthority` restores an authority. It contains the private key, encrypted only with a
- * non-empty passphrase, so write it with `mode: 0o600`. Peers need only `authority.certificate.pem`.
+ * passphrase, so write it with `mode: 0o600`. Peers need only `authority.certificate.pem`.
  *
  * @throws `pki/invalid-argument`
  */

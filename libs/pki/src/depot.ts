@@ -27,6 +27,8 @@ import {
 /** The passphrase of a private key. If it is empty or absent, the key is not encrypted. */
 export type Passphrase = string | Buffer
 
+const unlessEmpty = (passphrase?: Passphrase) => (passphrase?.length === 0 ? undefined : passphrase)
+
 /** One host in a depot. `certificate` is absent while its request is unsigned. */
 export type DepotEntry = {
   readonly name: string
@@ -119,7 +121,7 @@ export class Depot {
     const files = filesOf(name)
     const current = (await this.list()).find((entry) => entry.name === name)
     if (current?.revocation !== undefined) await this.#files.remove(files.key, files.request, files.certificate)
-    if (key !== undefined) await this.#files.create(files.key, renderKey(key, passphrase), 'key')
+    if (key !== undefined) await this.#files.create(files.key, renderKey(key, unlessEmpty(passphrase)), 'key')
     await this.#files.create(files.request, request.pem)
   }
 
@@ -290,7 +292,7 @@ export class Depot {
 
   async #saveAuthority(file: string, { certificate, key, chain }: Authority, passphrase?: Passphrase): Promise<void> {
     // The key is written first, so that a crash cannot leave a CA certificate without its key.
-    await this.#files.create(`${file}.key`, renderKey(key, passphrase), 'secret')
+    await this.#files.create(`${file}.key`, renderKey(key, unlessEmpty(passphrase)), 'secret')
     await this.#files.create(`${file}.crt`, joinPem([certificate, ...chain.slice(1)]))
   }
 

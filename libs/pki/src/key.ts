@@ -72,12 +72,19 @@ export async function readKey(pem: string | Buffer, passphrase: string | Buffer 
  */
 const iterations = 600_000
 
+/** An empty passphrase is usually a variable that was not set, and would protect nothing. */
+const notEmpty = {
+  ...rules.passphrase,
+  expected: 'at least one character, or undefined for an unencrypted key',
+  test: (value: unknown) => Object(value).length !== 0,
+}
+
 /** Renders a private key as PKCS#8 in PEM, encrypted with PBES2 if a passphrase is given. @throws `pki/invalid-argument` */
 export function renderKey(key: KeyObject, passphrase?: string | Buffer | undefined): string {
   validate.argument('key', key, rules.privateKey)
   validate.argument('passphrase', passphrase, rules.passphrase)
-  if (passphrase !== undefined && passphrase.length > 0)
-    return renderPem('ENCRYPTED PRIVATE KEY', asn1.encodeDer(encryptKey(key, passphrase)))
+  validate.argument('passphrase', passphrase, notEmpty)
+  if (passphrase !== undefined) return renderPem('ENCRYPTED PRIVATE KEY', asn1.encodeDer(encryptKey(key, passphrase)))
   return renderPem('PRIVATE KEY', key.export({ type: 'pkcs8', format: 'der' }))
 }
 

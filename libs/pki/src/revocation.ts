@@ -102,8 +102,14 @@ const iterable = {
   expected: 'an array of certificates',
   test: (value: unknown) => typeof value === 'object' && value !== null && Symbol.iterator in value,
 }
-/** OpenSSL prints serial numbers in upper case, and some of its commands with colons. */
-const isSerial = (value: unknown): value is string => typeof value === 'string' && /^[0-9a-f][0-9a-f:]*$/i.test(value)
+/**
+ * OpenSSL prints serial numbers in upper case, and some of its commands with colons. Two mistakes can be recognised: 32
+ * bytes are a SHA-256 fingerprint, and 38 or 39 decimal digits are one of our serial numbers in decimal.
+ */
+const isSerial = (value: unknown): value is string =>
+  typeof value === 'string' &&
+  /^[0-9a-f][0-9a-f:]*$/i.test(value) &&
+  !/^(?:\w{64}|\d{38,39})$/.test(value.replaceAll(':', ''))
 const pemRule = {
   ...is.string,
   expected: 'a certificate, or its serial number in hex',
