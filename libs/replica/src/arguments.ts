@@ -32,4 +32,9 @@ export const openRules = {
   onFatal: callback,
 }
 
-export const machineRules = { apply: is.function, snapshot: is.function, restore: is.function }
+const synchronous = {
+  expected: 'a function that is not async',
+  test: (value: unknown) => Object.prototype.toString.call(value) === '[object Function]',
+}
+
+export const machineRules = { apply: synchronous, snapshot: is.function, restore: is.function }

@@ -10,8 +10,8 @@ export type CommandIndexAndTime = {
 /** State that changes only through commands. It starts empty; the replica fills it from snapshot and log. */
 export interface StateMachine<Command, Outcome> {
   /**
-   * Applies a committed command. It must depend on nothing but the state and its arguments. To refuse a command, return an
-   * outcome that says so: an exception ends the member, and every other member at the same entry.
+   * Applies a committed command. It must be synchronous, and depend on nothing but the state and its arguments. To refuse
+   * a command, return an outcome that says so: an exception ends the member, and every other member at the same entry.
    */
   apply(command: Command, at: CommandIndexAndTime): Outcome
   /**

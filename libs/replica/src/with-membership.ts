@@ -3,6 +3,7 @@
  * of the two it is for, and the first part of each snapshot is the list. Format: docs/formats/entry.md.
  */
 import { assert } from '@cluster/prelude'
+import { ReplicaError } from './errors.ts'
 import type { InitialMember } from './founding.ts'
 import type { MembershipStore } from './member-changes.ts'
 import type { StateMachine, ZeroCopyCommandCodec } from './state-machine.ts'
@@ -65,6 +66,16 @@ export const commandEnvelopeCodec: ZeroCopyCommandCodec<CommandEnvelope> = {
   },
 }
 
+/** The rest of an asynchronous `apply` would run between other commands, in an order that differs between members. */
+function refusePromise<Outcome>(outcome: Outcome): Outcome {
+  const isPromise =
+    typeof outcome === 'object' && outcome !== null && 'then' in outcome && typeof outcome.then === 'function'
+  if (!isPromise) return outcome
+  throw new ReplicaError('replica/invalid-argument', 'options.machine.apply has returned a promise', {
+    hint: 'make apply synchronous, and do asynchronous work before propose or after it',
+  })
+}
+
 type Listed = { readonly members: readonly Member[]; readonly removed: readonly string[] }
 
 export function wrapWithMemberList<Command, Outcome>(inner: StateMachine<Command, Outcome>, codec: Codec<Command>) {
@@ -106,7 +117,8 @@ export function wrapWithMemberList<Command, Outcome>(inner: StateMachine<Command
   const { deadlines } = inner
   const machine: StateMachine<CommandEnvelope, CommandEnvelopeResult<Outcome>> = {
     apply: ({ kind, content }, at) => {
-      if (kind === commandEnvelopeKind.command) return { outcome: inner.apply(codec.decode(content), at) }
+      if (kind === commandEnvelopeKind.command)
+        return { outcome: refusePromise(inner.apply(codec.decode(content), at)) }
       if (kind === commandEnvelopeKind.started) put(jsonCodec.decode(content))
       return undefined
     },

@@ -20,11 +20,25 @@ it.each<[string, (...values: never[]) => unknown, ...unknown[]]>([
   ['options.dir', openReplica, { ...options, dir: directory }],
   ['options.directory', openReplica, { ...options, directory: undefined }],
   ['options.machine.restore', openReplica, { ...options, machine: { ...machine, restore: undefined } }],
+  ['options.machine.apply', openReplica, { ...options, machine: { ...machine, apply: async () => 0 } }],
   ['member', replica.addMember, 'b'],
   ['id', replica.removeMember, { id: 'b' }],
 ])('names a wrong %s', async (name, call, ...values) => {
   const error: unknown = await (async () => Reflect.apply(call, undefined, values))().catch((thrown) => thrown)
   expect(isReplicaError(error) && [error.code, error.message.split(' ')[0]]).toEqual(['replica/invalid-argument', name])
+})
+
+it('an apply that returns a promise ends the member', async () => {
+  const failures: Error[] = []
+  await using promising = await openReplica({
+    ...options,
+    members: { a: `http://127.0.0.1:${await freePort()}` },
+    directory: join(directory, 'promising'),
+    machine: { ...machine, apply: (_: number) => Promise.resolve(0) },
+    onFatal: (error) => failures.push(error),
+  })
+  await expect(promising.propose(1)).rejects.toMatchObject({ failure: 'stopped' })
+  expect(failures).toMatchObject([{ code: 'replica/invalid-argument' }])
 })
 
 it('recognises the error of a directory that is in use', async () => {
