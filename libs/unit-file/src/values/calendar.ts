@@ -69,7 +69,9 @@ export const isLocalZoneName = (zone: string): boolean => /^[A-Za-z]{3,4}$/.test
 function isTimeZone(text: string): boolean {
   if (/^[A-Z]{3,4}$/.test(text) || shortZoneNames.test(text)) return true
   if (!/^[A-Z][\w+-]+(?:\/[A-Z][\w+-]+)*$/.test(text)) return false
-  return tryOrUndefined(() => new Intl.DateTimeFormat('en', { timeZone: text })) !== undefined
+  const known = tryOrUndefined(() => new Intl.DateTimeFormat('en', { timeZone: text }).resolvedOptions().timeZone)
+  // `Intl` ignores case, but systemd opens a file of this name. An alias resolves to another name, so its case is unknown.
+  return known !== undefined && (known === text || known.toLowerCase() !== text.toLowerCase())
 }
 
 function parseWeekdays(text: string): CalendarField | undefined {
