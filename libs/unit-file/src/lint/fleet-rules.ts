@@ -2,7 +2,7 @@
 
 import { defaultGraceMs, findNamedContainer, isStopTimeoutKey, stopTimeoutToGraceMs } from '../fleet/at-most-one.ts'
 import { checkRequirements } from '../fleet/check-requirements.ts'
-import { checkTimer } from '../fleet/check-timer.ts'
+import { checkTimer, readTimerTriggers } from '../fleet/check-timer.ts'
 import { knownFleetKeys } from '../fleet/fleet-options.ts'
 import { matchGlob } from '../fleet/go-glob.ts'
 import { blockToUnitOption } from '../fleet/read-options.ts'
@@ -177,12 +177,10 @@ function* remainingJobs(unit: LintedUnit, _context: LintTargetFacts, { units }: 
 const singleDate = /^(?:@\d+|(?:\w+ )?\d+-\d+-\d+(?: [\d:]+)?(?: [A-Za-z]\S*)?)$/
 
 function isRepeatingTimer({ assignments }: LintedUnit): boolean {
-  const written = assignments.filter(({ section, key }) => section === 'Timer' && /^On(?:\w+Sec|Calendar)$/.test(key))
-  // An empty value resets the triggers of all keys.
-  const triggers = written.slice(written.findLastIndex(({ value }) => value === '') + 1)
-  const dates = triggers.filter(({ key }) => key === 'OnCalendar').map(({ value }) => value)
+  const triggers = readTimerTriggers(assignments.map(({ section, key, value }) => ({ section, name: key, value })))
+  const dates = triggers.filter(({ name }) => name === 'OnCalendar').map(({ value }) => value)
   return (
-    triggers.some(({ key }) => key.startsWith('OnUnit')) ||
+    triggers.some(({ name }) => name.startsWith('OnUnit')) ||
     dates.length > 1 ||
     dates.some((date) => !singleDate.test(date))
   )
