@@ -242,11 +242,17 @@ it('apply and status warn of a changed file that the last start has not taken', 
     for (const index of [0, 1, 2] as const) cluster.machine(index).files.conflicts = conflicts
   }
   expect(await run('apply --yes shop/')).not.toContain('and stays')
-  report({ path: '/shop/app.conf', checksum: 'ab', record: '/r;x' })
+  const record = '/r;x.state/ab.record.earlier'
+  report(
+    { path: '/shop/forged', checksum: 'ssh-ed25519 AAAA', record },
+    { path: '/shop/forged', checksum: 'other', record: '/root/.ssh/authorized_keys' },
+    { path: '/shop/app.conf', checksum: 'other', record },
+  )
   world.files.set('shop/app.conf', 'two')
   for (const line of ['apply --yes shop/', 'status shop/', 'status'])
-    expect(await run(line)).toMatch(/app.conf of shop-web.service was changed on .*\n.*echo ab >> '\/r;x'/)
-  report({ path: '/shop/app.conf', checksum: 'directory', record: '/r' })
+    expect(await run(line)).toMatch(/app.conf of shop-web.service was changed on .*\n.*echo other >> '\/r;x\.state/)
+  expect(await run('status')).not.toContain('forged')
+  report({ path: '/shop/app.conf', checksum: 'directory', record })
   world.files.set('shop/app.conf', 'three')
   expect(await run('apply --yes shop/')).toMatch(
     /app.conf of shop-web.service is a directory .*\n.*move the directory away/,

@@ -129,17 +129,25 @@ export function sanitizeLine(text: string): string {
   return escapeControlCharacters(text.length > lineLengthMax ? `${text.slice(0, lineLengthMax - 1)}…` : text)
 }
 
+/** `status` advises root to append the checksum to the record, so an agent must not choose either freely. */
+const isOfSeedScript = ({ checksum, record }: { readonly checksum: string; readonly record: string }): boolean =>
+  /^(?:[0-9a-f]{64}|other|directory)$/.test(checksum) &&
+  /\.state\/[0-9a-f]+\.record\.earlier$/.test(record.slice(0, 200))
+
 /** Sanitizes a report. The writer applies it too, so that a report compares equal to its stored copy. */
 function sanitizeUnitReport(report: AgentUnitReport): AgentUnitReport {
   const { fetch, health, job, lastFailure, order, ports, reason, restartLoop, start, startedAtMs } = report
   return {
     anonymousVolumes: report.anonymousVolumes?.slice(0, 10).map((path) => sanitizeLine(path.slice(0, 100))),
     fetch: fetch && { hash: sanitizeLine(fetch.hash), reason: fetch.reason && sanitizeReason(fetch.reason) },
-    fileConflicts: report.fileConflicts?.slice(0, 3).map(({ path, checksum, record }) => ({
-      path: sanitizeLine(path.slice(0, 200)),
-      checksum: sanitizeLine(checksum.slice(0, 64)),
-      record: sanitizeLine(record.slice(0, 200)),
-    })),
+    fileConflicts: report.fileConflicts
+      ?.filter(isOfSeedScript)
+      .slice(0, 3)
+      .map(({ path, checksum, record }) => ({
+        path: sanitizeLine(path.slice(0, 200)),
+        checksum: sanitizeLine(checksum.slice(0, 64)),
+        record: sanitizeLine(record.slice(0, 200)),
+      })),
     health: health && { status: health.status, text: lineOf(health.text) },
     ignoredKeys: report.ignoredKeys?.slice(0, 50).map((key) => sanitizeLine(key.slice(0, 30))),
     isInspecting: report.isInspecting,
