@@ -218,7 +218,7 @@ describe('data remove', () => {
       "
     `)
     expect(await succeed('data remove --dry-run db')).toMatchInlineSnapshot(`
-      "Deletes /var/lib/shop on m2 (4B, state:shop of db.service)
+      "Keeps /var/lib/shop on m2 (4B, state:shop of db.service): it is on a former home, and may have files that the present home lacks; to delete it, name its machine: fleetctl data remove db.service m2
       Deletes /var/lib/shop.before-restore on m3 (4B, state:shop of db.service before a restore)
       Nothing done: this is a dry run
       "
@@ -254,12 +254,11 @@ describe('data remove', () => {
     expect(await succeed('move --dry-run --with-data db m3')).toContain(`the backup leaves it out: ${name}`)
     await succeed('move --yes --with-data db m3')
     expect((await run('data remove --yes db')).output).toContain(`the only copy of ${name}`)
-    expect([...disk.keys()]).toEqual([kept])
-    // What counts is the set at the time of the move.
+    expect([...disk.keys()]).toContain(kept)
     world.files.set('shop/db.service', text.replace(/BackupExclude=.*\n/, ''))
     await succeed('apply --yes shop/')
     await run('data remove --yes db')
-    expect([...disk.keys()]).toEqual([kept])
+    expect([...disk.keys()]).toContain(kept)
     await succeed('data remove --yes db m2')
     expect(disk.size).toBe(0)
   })
@@ -268,7 +267,7 @@ describe('data remove', () => {
     const { disk, run, succeed } = await openShop({ 'db.service': unsaved })
     await succeed('move --yes --leave-data db m3')
     expect((await run('data remove --yes db')).output).toContain('name its machine')
-    expect(await succeed('data remove --dry-run db m2')).toMatch(/^Deletes .*, although it may have files that no move/)
+    expect(await succeed('data remove --dry-run db m2')).toMatch(/^Deletes .*, although it is on a former home/)
     expect([...disk.keys()]).toEqual([place])
     await succeed('data remove --yes db m2')
     expect(disk.size).toBe(0)

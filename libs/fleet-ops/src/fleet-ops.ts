@@ -309,6 +309,7 @@ export type FleetOps = {
   readonly listUnusedData: (name?: string, options?: ReadOptions) => Promise<readonly FleetDataCopy[]>
   /**
    * Deletes the copies of `listUnusedData`, on `machine` or on all, and resolves to them. It needs the right `manage`.
+   * A copy on a unit's former home is deleted only if `machine` names that machine.
    * @throws FleetOpsError `fleet-ops/data-kept` if one stays; the others are deleted
    */
   readonly removeData: (

@@ -127,10 +127,10 @@ it('neither Restart= without fleetd, a timer, nor a volume that podman would cre
 it('data remove and destroy --data delete copies, and nothing that is in use or behind a link', async () => {
   await sh('fleetctl uncordon node3; fleetctl move --yes --with-data db node3')
   await sh('mkdir -p /home/other; echo kept > /home/other/file; ln -s /home/other /home/data/pg/link', 'm2')
-  expect(await sh('fleetctl data remove --dry-run db')).toMatch(
+  expect(await sh('fleetctl data remove --dry-run db node2')).toMatch(
     /Deletes \/home\/data\/pg on node2 \([\d.]+M, path:\/home\/data\/pg/,
   )
-  await sh('fleetctl data remove --yes store/; fleetctl destroy --yes --data notes/')
+  await sh('fleetctl data remove --yes store/ node2; fleetctl destroy --yes --data notes/')
   const left =
     "podman volume ls -q; find /home/data /var/lib -maxdepth 2 -path '/home/data/*' -o -name count -o -name tally; cat other/file"
   expect(await sh(left, 'm2')).toBe('kept\n')

@@ -144,7 +144,7 @@ it('a move after a restore loses no row, and its own snapshot can be restored', 
   const snapshot = await saving(await moveBlock())
   expect(await homeOf('db')).not.toBe(from)
   await expectEveryRow()
-  await sh(block('db:remove'))
+  await sh(block('db:remove').replace('node2', from.replace('m', 'node')))
   await sh('test ! -e /var/lib/store', from)
   await restore(snapshot)
 })

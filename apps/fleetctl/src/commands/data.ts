@@ -31,6 +31,7 @@ import {
   isRemovable,
   joinTruncated,
   listData,
+  machineArgument,
   machineLabel,
   readKnownMachines,
   readMirror,
@@ -112,7 +113,9 @@ const list = defineFleetSubcommand('data', {
     printList(context, flags, { heading: ['DATA', 'MACHINE', 'UNITS', 'BACKUP', 'SIZE', 'VERIFIED'], rows, json })
     const notes = flags.output === 'json' ? [] : [...backups.flatMap(notesOf), ...copies.map(noteOfCopy)]
     printStderr(context, ...notes.flatMap((note) => renderOutline([note], cluster.knownMachines)))
-    printHint(context, copies[0] && `To delete unused copies: fleetctl data remove ${shellQuoted(copies[0].unit)}`)
+    const unused = copies.find(isRemovable)
+    const target = unused && `${shellQuoted(unused.unit)} ${machineArgument(unused.machineId, cluster.knownMachines)}`
+    printHint(context, target && `To delete an unused copy: fleetctl data remove ${target}`)
     const isExposed = entries.some(({ backup }) => backup === undefined)
     printHint(context, isExposed ? 'To back data up, add Backup=daily to [X-Fleet] of its unit, and apply' : undefined)
     return exitCodes.done
@@ -354,10 +357,10 @@ const remove = defineFleetSubcommand('data', {
   description:
     'Shows their machines, paths and sizes, and asks. Unused copies are data that a move left behind or a restore set aside,\n' +
     'and the data of destroyed units. Each machine checks again that no unit uses them. Snapshots stay.\n' +
-    'Exits with 1 if a copy stays.',
+    "A copy on a unit's former home is deleted only if you name MACHINE. Exits with 1 if a copy stays.",
   examples: [
     { line: 'fleetctl data remove db m1', about: 'The copy that a move has left on m1' },
-    { line: 'fleetctl data remove shop/', about: 'All unused copies of an application, also a destroyed one' },
+    { line: 'fleetctl data remove shop/', about: 'The unused data of an application, also a destroyed one' },
   ],
   flags: { ...confirmationFlags, output: textOrJsonFlag },
   argsMax: 2,

@@ -5,6 +5,7 @@ import { isPathWithin } from '@cluster/prelude'
 import { excludedKey } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
 import { FleetOpsError } from '../errors.ts'
+import { shellQuoted } from '../text.ts'
 import { formatBytes } from './backups.ts'
 
 /** What a removal has done. Each of `kept` has `usedBy` or an `obstacle`. */
@@ -17,7 +18,12 @@ export const isRemovable = ({ usedBy, obstacle }: FleetDataCopy): boolean =>
 /** `loss`: what only this copy may have, as a clause. It is set if the caller has named the copy's machine. */
 type UnusedCopy = FleetDataCopy & { readonly loss?: string | undefined }
 
-/** The unused copies of a unit, an application or a data directory, on one machine or on all. @throws FleetApiError */
+/**
+ * The unused copies of a unit, an application or a data directory, on one machine or on all. A copy on a former home is
+ * removable only with `machineId`: the cluster cannot know that the present home has all of its files.
+ *
+ * @throws FleetApiError
+ */
 export async function findUnusedCopies(
   context: OpsContext,
   of: string,
@@ -29,9 +35,9 @@ export async function findUnusedCopies(
   const withLoss = async (copy: FleetDataCopy): Promise<UnusedCopy> => {
     const loss = copy.kind === 'place' ? await findLoss(context, copy, homes) : undefined
     if (loss === undefined) return copy
-    return machineId === undefined
-      ? { ...copy, obstacle: `${loss}; to delete it, name its machine` }
-      : { ...copy, loss }
+    if (machineId !== undefined) return { ...copy, loss }
+    const command = `fleetctl data remove ${shellQuoted(copy.unit)} ${copy.machineId}`
+    return { ...copy, obstacle: `${loss}; to delete it, name its machine: ${command}` }
   }
   return await Promise.all(all.filter((copy) => (machineId ?? copy.machineId) === copy.machineId).map(withLoss))
 }
@@ -45,9 +51,8 @@ async function findLoss(context: OpsContext, copy: FleetDataCopy, homes: FleetHo
   const excluded = backups.flatMap((each) => each.excluded).filter((name) => isPathWithin(excludedKey(name), copy.data))
   if (excluded.length > 0)
     return `it may have the only copy of ${[...new Set(excluded)].join(', ')}, which backups and moves leave out`
-  if (left.some(({ transferred }) => transferred?.includes(copy.data))) return undefined
   return (await isOnFormerHome(context, copy, homes))
-    ? 'it may have files that no move or restore has brought to the present home'
+    ? 'it is on a former home, and may have files that the present home lacks'
     : undefined
 }
 

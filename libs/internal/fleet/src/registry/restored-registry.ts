@@ -33,9 +33,7 @@ export async function markRestoredData(kv: Kv, keyspace: Keyspace, nowMs: number
     const before = await keys.backup(meaning.unit).get(signal)
     if (before === undefined) continue
     const record = withCanceledTransfer(before, nowMs)
-    // A unit may have returned to any of its copies since, and written to it.
-    const copies = record.copies.map(({ transferred: _, ...copy }) => copy)
-    await keys.backup(meaning.unit).swap(before, { ...record, copies, mayLackSnapshots: true }, signal)
+    await keys.backup(meaning.unit).swap(before, { ...record, mayLackSnapshots: true }, signal)
   }
 }
 

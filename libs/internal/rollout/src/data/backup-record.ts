@@ -168,8 +168,6 @@ export const dataCopySchema = v.object({
   kind: v.picklist(['left-behind', 'before-restore']),
   machine: v.string(),
   paths: v.optional(names),
-  /** `left-behind`: the `dataKey` of each data directory that the transfer has taken from the snapshot with nothing left out. */
-  transferred: v.optional(names),
   /** `left-behind`: its machine was silent at the restore, so nothing has stopped the units there. */
   wasSilent: flag,
   /** With `wasSilent`: a unit has gone on running on it, so it may have writes that no other copy has. */

@@ -3,7 +3,7 @@
  * The home changes only after a complete copy is in place, so a transfer that fails leaves the unit where it was. It
  * changes back only if the new machine has reported that its stopped units have not changed that copy.
  */
-import { dataKey, dataName } from '@cluster/unit-file/internal'
+import { dataKey } from '@cluster/unit-file/internal'
 import type { ApplicationState } from '../application.ts'
 import { factKey } from '../facts/fact.ts'
 import {
@@ -321,13 +321,10 @@ function withCopyOn(
   record: BackupRecord,
   machine: string | undefined,
   atMs: number,
-  marks?: Pick<DataCopy, 'wasSilent' | 'hasDiverged' | 'transferred'>,
+  marks?: Pick<DataCopy, 'wasSilent' | 'hasDiverged'>,
 ): BackupRecord {
   if (machine === undefined) return record
-  const transferred = record.set.places
-    .filter(({ place, excludes }) => excludes.length === 0 && !record.transfer?.skipped?.includes(dataName(place)))
-    .map(({ place }) => dataKey(place))
-  const copy: DataCopy = { kind: 'left-behind', machine, transferred, atMs, ...marks }
+  const copy: DataCopy = { kind: 'left-behind', machine, atMs, ...marks }
   return { ...record, copies: [...record.copies, copy].slice(-copiesMax) }
 }
 
@@ -350,8 +347,6 @@ function advanceAfterSwitch(
     return withCopyOn(done, from === to || isInitial ? undefined : from, nowMs, {
       wasSilent,
       hasDiverged: homeAnswer === 'unit' || undefined,
-      // Only a move saves the last changes of the former home.
-      ...(kind === 'restore' && { transferred: undefined }),
     })
   }
   if (phase === 'return') {
