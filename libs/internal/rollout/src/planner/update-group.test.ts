@@ -1,6 +1,8 @@
 /** Which units an update touches, and when. Whole updates are in test/update.test.ts. */
 import { describe, expect, it } from 'vitest'
 import { createFakeCluster, group } from '../../test/fake-cluster.ts'
+import { buildRevision } from '../build/build-revision.ts'
+import { createSourceTree } from '../build/source-tree.ts'
 import type { RevisionGroup } from '../revision.ts'
 
 function clusterWith(...groups: RevisionGroup[]) {
@@ -14,6 +16,23 @@ const oneshot = '[Service]\nType=oneshot'
 it.each(['Global=true', '[Service]\nExecStop=/bin/undo'])('a rollback runs a oneshot with %j', (line) => {
   const { apply } = clusterWith(group('setup', 'v1', oneshot, line))
   expect(apply(group('setup', 'dies', oneshot, line))).toEqual(['start setup dies', 'start setup v1'])
+})
+
+it('an automatic rollback builds the earlier image again before a worker returns to it', () => {
+  const groupsOf = (version: string, workerVersion: string) => {
+    const container = (program: string, lines = '') => `[Container]\nImage=x.build\nExec=program ${program}\n${lines}\n`
+    const files = createSourceTree({
+      'x.build': `[Build]\nImageTag=localhost/x\nFile=/Containerfile\n[Service]\nExecStartPost=/bin/program ${version}\n`,
+      'web.container': container(version, 'Volume=data:/data'),
+      'worker.container': container(workerVersion, '[X-Fleet]\nStartAfter=web.service'),
+    })
+    const built = buildRevision({ name: 'shop', files })
+    return built.ok ? built.value.revision.groups : []
+  }
+  const { apply } = clusterWith(...groupsOf('v1', 'v1'))
+  const happened = apply(...groupsOf('v2', 'dies'))
+  expect(happened).toContain('start web v2')
+  expect(happened.slice(-3)).toEqual(['start worker dies', 'start x-build v1', 'start worker v1'])
 })
 
 it('a rollback by hand runs a global oneshot on one machine at a time', () => {
