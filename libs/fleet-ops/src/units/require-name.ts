@@ -1,5 +1,6 @@
 /** The errors that all commands share: for an unknown name, and for a name of a kind that the command cannot take. */
 import { nearestWords } from '@cluster/prelude'
+import { isBackupUnit } from '@cluster/rollout'
 import { emptyOnError, type OpsContext } from '../context.ts'
 import { FleetOpsError } from '../errors.ts'
 import { baseName, templateNameOfInstance } from '../files/unit-argument.ts'
@@ -71,8 +72,10 @@ export async function requireOneUnit(context: NameContext, typed: string): Promi
   const resolved = await resolveName(context, typed, { includesUnreadable: true })
   if (resolved.kind === 'unit') return resolved
   if (!resolved.exists) throw await unknownNameError(context, resolved)
-  const candidates = resolved.units.map(({ name }) => name)
-  return parseName(requireOne('unit', typed, candidates))
+  const all = resolved.units.map(({ name }) => name)
+  // `apply` generates the units of a backup, so the name of an application does not stand for them.
+  const own = all.filter((name) => !isBackupUnit(name))
+  return parseName(requireOne('unit', typed, own.length > 0 ? own : all))
 }
 
 /** The only candidate that an argument stands for. @throws FleetOpsError `fleet-ops/ambiguous-name` */
