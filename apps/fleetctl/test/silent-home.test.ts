@@ -140,6 +140,11 @@ it.each([false, true])(
   },
 )
 
+it('the name of an application does not stand for the units of its backups', async () => {
+  const { succeed } = await openShop()
+  expect(await succeed('data restore --dry-run shop/')).toContain('db.service gets snapshot')
+})
+
 it('after a cluster restore, a restore takes the snapshot that was made after the backup of the cluster', async () => {
   const { cluster, run, succeed, silence, host, home, served, backup } = await openShop()
   const keyspace = createKeyspace(registryPrefix)
@@ -206,6 +211,19 @@ it.each([false, true])(
   },
 )
 
+it('after a cluster restore, the copy of a machine whose fleetd has started without a store is listed', async () => {
+  const { world, succeed, cluster, restoreCluster } = await openShopWithClusterBackup(true)
+  await succeed('move --yes --with-data db m3')
+  await cluster.machine(2).kill()
+  cluster.machine(2).kv.setUnavailable(true)
+  const starting = cluster.machine(2).start()
+  await advance(world, 9000)
+  await restoreCluster()
+  await cluster.wait(starting)
+  await advance(world, 20_000)
+  expect(await succeed('data list db')).toContain('/var/lib/shop on m3')
+})
+
 it.each<[after: string, open: () => Promise<Shop>]>([
   [
     'a restore on another machine',
@@ -266,7 +284,10 @@ it.each([
     await home.start()
     await advance(world, 20_000)
     expect(served()).toEqual([])
-    const remedy = /current data.*: fleetctl (move .*)/.exec((await run('status')).output)?.[1] ?? ''
+    expect(await succeed('data list db')).toContain('m2 (replaced)')
+    expect(await succeed('data restore --dry-run db m2')).not.toContain('sends no heartbeats')
+    const status = (await run('status')).output
+    const remedy = /copies are left.*current data.*"fleetctl (move [^"]*)".*data restore/s.exec(status)?.[1] ?? ''
     await succeed(`${remedy.replace('MACHINE', machine)} --yes`)
     await advance(world, 10_000)
     expect(served()).toEqual([expected])

@@ -95,7 +95,8 @@ const list = defineFleetSubcommand('data', {
     const entries = listData(cluster).filter((entry) => isAsked(entry.backup?.units ?? entry.units))
     const rows = entries.map((entry) => [
       entry.name,
-      machineLabel(entry.machine, cluster.knownMachines),
+      // A home may be `ID (replaced)`.
+      entry.machine?.replace(/^\S+/, (id) => machineLabel(id, cluster.knownMachines)) || '-',
       joinTruncated(entry.units, 4).replaceAll(', ', ','),
       ...backupCells(entry, nowMs),
       verifiedCell(entry, nowMs),

@@ -1,6 +1,7 @@
 /** What a transfer will do, and how a backup or a transfer has ended, in words. Machines are named by their full ID. Pure. */
 import { describeUnitStatus, type FleetBackup } from '@cluster/fleet-api'
 import { isBackupUnit } from '@cluster/rollout'
+import { replacedMachineId } from '@cluster/scheduler/internal'
 import { shellQuoted } from '../text.ts'
 import {
   type BackupEvent,
@@ -74,6 +75,8 @@ export function describeTransferPlan(backup: FleetBackup, wanted?: string): Line
   }
   const unknown = wanted === undefined ? 'the newest snapshot in the repository' : `snapshot ${wanted}`
   const isElsewhere = from !== undefined && from !== to
+  // A cluster restore marks a home as replaced although its machine is up.
+  const isOwnSuccessor = from === replacedMachineId(to ?? '') && transfer?.homeAnswer === 'none'
   const missing = dataMissingFrom(snapshot, backup)
   return [
     `${unit} gets ${snapshot ? describeSnapshot(snapshot, nowMs) : `${unknown} (its age is not known)`} on ${to}`,
@@ -86,7 +89,7 @@ export function describeTransferPlan(backup: FleetBackup, wanted?: string): Line
       excluded.length > 0 &&
         `${isElsewhere ? 'starts without' : 'leaves alone'} what the backup leaves out: ${excluded.join(', ')}`,
       isElsewhere && `the data on ${from} is left behind; the unit will not go back to it`,
-      silentHomeText(from, transfer?.homeAnswer),
+      !isOwnSuccessor && silentHomeText(from, transfer?.homeAnswer),
       ...migrationLines(transfer),
       ...tied,
     ),

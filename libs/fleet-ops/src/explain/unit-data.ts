@@ -108,12 +108,12 @@ function adviseOnAbsentHome(
     const text = `restore the data${to === undefined ? ' on a machine and append its name to the command' : ' there'}, or accept that the data is lost; then`
     const summary = `${waits} was on ${successor.id} before that machine was replaced or restored`
     const restore = findWayWithData(backup, false, to)
-    const lastResort = restore
-      ? { text: restore.text, command: restore.command }
-      : { text, command: leaveDataCommand(owner, to) }
     // A restore would set aside the writes since the last backup, which a machine often still has after a cluster restore.
-    const keep = `or, if a machine still has the current data, start the unit on it: ${leaveDataCommand(owner, 'MACHINE')}`
-    return subjectText('waiting', unit, summary, { ...listCopies(owner), lastResort }, ...(restore ? [keep] : []))
+    const keep = `if a machine still has the current data, start the unit on it with "${leaveDataCommand(owner, 'MACHINE')}"`
+    const lastResort = restore
+      ? { text: `${keep}; otherwise ${restore.text}`, command: restore.command }
+      : { text, command: leaveDataCommand(owner, to) }
+    return subjectText('waiting', unit, summary, { ...listCopies(owner), lastResort })
   }
   const advise = (state: string, remedy: Remedy) =>
     subjectText('waiting', unit, `${waits} is on ${home}, which ${state}`, remedy)

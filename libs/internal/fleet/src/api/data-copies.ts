@@ -15,7 +15,7 @@ import {
   type StoredCopy,
   wantedRevision,
 } from '@cluster/rollout'
-import { deriveConstraints } from '@cluster/scheduler/internal'
+import { deriveConstraints, replacedMachineId } from '@cluster/scheduler/internal'
 import {
   type DataPlace,
   dataKey,
@@ -151,6 +151,7 @@ function findDoubt(view: ClusterView, name: string): string | undefined {
   if (transfer?.phase === 'failed' && transfer.keepsStopped) return 'its restore has failed'
   if (isTransferring(transfer)) return 'its data is being moved or restored'
   if (home === undefined) return undefined
+  if (home.endsWith(replacedMachineId(''))) return 'its machine was replaced, or the cluster was restored'
   if (!view.machines.has(home)) return 'the machine with its data does not answer'
   if (view.records.unitData.get(name)?.unconfirmedHome === home)
     return 'it may have moved since the backup of the cluster'
