@@ -21,6 +21,9 @@ const votersAt = ({ raft }: Machine): string => {
   return outgoing.length === 0 ? voters.join('') : `${voters.join('')}/${outgoing.join('')}`
 }
 
+const subsets = (ids: readonly string[]): readonly (readonly string[])[] =>
+  Array.from({ length: 2 ** ids.length }, (_, bits) => ids.filter((_, at) => (bits >> at) & 1))
+
 /** A few heartbeats, and all that follows from them. */
 function beat(cluster: Cluster, id: string): void {
   for (let tick = 0; tick < 4; tick += 1) {
@@ -86,6 +89,27 @@ describe('§5.3 joint configurations', () => {
     beat(cluster, 'a')
     expect(votersAt(a)).toBe('ade')
   })
+
+  it.each(subsets([...'bcde']).map((answering) => [answering]))(
+    'a read, a write and the leadership need both majorities, when the leader a reaches %j',
+    (answering) => {
+      const cluster = new Cluster('abc')
+      const a = cluster.elect('a')
+      for (const id of 'de') cluster.join(id)
+      offer(a, '+d +e -b -c', 'explicit')
+      beat(cluster, 'a')
+      const reads: string[] = []
+      a.onRead = ({ kind }) => reads.push(kind)
+      cluster.isolate('a', ...answering)
+      a.raft.readIndex()
+      a.raft.propose(command(1))
+      for (let beats = 0; beats < 6; beats += 1) beat(cluster, 'a')
+      const hasBoth = ['bc', 'de'].every((half) => answering.some((id) => half.includes(id)))
+      expect([reads, a.commands, a.raft.role.kind]).toEqual(
+        hasBoth ? [['confirmed'], [1], 'leader'] : [['failed'], [], 'follower'],
+      )
+    },
+  )
 
   it('the next leader leaves it, if the one that entered it is gone', () => {
     const cluster = new Cluster('abc')
