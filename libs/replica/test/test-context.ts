@@ -4,10 +4,11 @@ import type { ConsensusThreadDeps } from '../src/consensus/context.ts'
 import type { ConsensusToApplyMessage } from '../src/threads/messages.ts'
 import type { PeerMessage } from '../src/transport/peers.ts'
 
-export function createTestCluster() {
-  const ids = ['a', 'b', 'c']
+export function createTestCluster(learners: readonly MemberId[] = []) {
+  const first = firstSnapshot(['a', 'b', 'c'])
+  const snapshot = { ...first, configuration: { ...first.configuration, learners } }
   const open = (id: MemberId) => {
-    const raft = new Raft({ id, random: { next: () => 0 }, snapshot: firstSnapshot(ids) })
+    const raft = new Raft({ id, random: { next: () => 0 }, snapshot })
     const sent: PeerMessage[] = []
     const notified: ConsensusToApplyMessage[] = []
     const notifiedQuietly: ConsensusToApplyMessage[] = []
@@ -30,7 +31,7 @@ export function createTestCluster() {
     return { raft, context, sent, notified, notifiedQuietly, tick }
   }
   const [leader, follower] = [open('a'), open('b')]
-  const rafts = [leader.raft, follower.raft, open('c').raft]
+  const rafts = [leader.raft, follower.raft, ...['c', ...learners].map((id) => open(id).raft)]
   /** Exchanges messages until nothing is left to do. The members in `hungDisks` store and acknowledge no entries. */
   const settle = (hungDisks: readonly MemberId[] = []): void => {
     for (let round = 0; round < 20; round += 1) {

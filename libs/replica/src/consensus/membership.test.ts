@@ -40,6 +40,24 @@ it.each([
   expect(leader.raft.status.lastIndex).toBe(before + 1)
 })
 
+it.each([
+  ['the removal of a follower', removal, ['', 'b']],
+  ['its own removal', { kind: 'remove', id: 'a' } as const, ['']],
+  ['a fourth voter', addition, ['']],
+])('the leader counts no learner in the majority that %s needs', (_, change, tolerated) => {
+  for (const learners of ['', 'l', 'lm']) {
+    const admitted = ['', 'b', 'c', 'bc'].filter((hung) => {
+      const { leader, settle } = createTestCluster([...learners])
+      const membership = new ConsensusMembership(leader.raft, 0, () => false)
+      const request = toConfigurationChange({ ticket: '1', change })
+      membership.admits(request)
+      settle([...hung])
+      return membership.admits(request)
+    })
+    expect(admitted, `learners: ${learners}`).toEqual(tolerated)
+  }
+})
+
 it('the leader admits the removal of the voter whose disk hangs', () => {
   const { leader, settle } = createTestCluster()
   const membership = new ConsensusMembership(leader.raft, 0, () => false)
