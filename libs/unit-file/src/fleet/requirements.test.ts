@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
+import { knownOptions } from '../syntax/known-options.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { checkRequirements } from './check-requirements.ts'
 import { checkStandaloneUnit, checkUnit } from './check-unit.ts'
@@ -129,6 +130,16 @@ describe('checkRequirements', () => {
     const findings = checkRequirements('x.service', [option, ...xFleet(['AtMostOne', 'true'])])
     expect(findings).toMatchObject(isRefused ? [{ severity: 'error', option }] : [])
     expect(checkRequirements('x.service', [option, ...xFleet(['AtMostOne', 'false'])])).toEqual([])
+  })
+
+  it.each(['su', 'sudo', 'runuser'])('AtMostOne= refuses %s in every command of a service', (program) => {
+    const commands = [...(knownOptions.get('Service') ?? [])].filter(([, { type }]) => type === 'command')
+    expect(commands).not.toEqual([])
+    for (const [name] of commands) {
+      const option = { section: 'Service', name, value: `/bin/${program} db /bin/db` }
+      const findings = checkRequirements('x.service', [option, ...xFleet(['AtMostOne', 'true'])])
+      expect(findings, name).toMatchObject([{ severity: 'error', option }])
+    }
   })
 
   it('returns the offending option itself, and a remedy', () => {
