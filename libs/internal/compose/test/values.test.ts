@@ -124,6 +124,22 @@ describe('a password', () => {
     expect(converted.conversion?.shipped).not.toContain('.env')
   })
 
+  it.each([
+    ...['', 'shop', 'ann%40a.org'].map((user) => `redis://${user}:sesame@cache:6379`),
+    'amqp://a:open:sesame@[::1]/',
+    ...['root:sesame@tcp(db)/shop', ':sesame@tcp(db)/shop', 'root:sesame@unix(/run/db)/shop'],
+    ...['pass', 'password', 'Pwd'].map((key) => `Server=db;${key}=sesame`),
+    ...['mysql', 'mariadb'].map((client) => `${client} -u root -psesame`),
+    ...['redis', 'valkey', 'keydb'].map((server) => `${server}-cli -a sesame`),
+    ...['pass', 'password', 'passwd', 'secret', 'token', 'key', 'auth'].map((word) => `serve --db-${word} sesame`),
+  ])('is recognized by its form in %s, as a variable, a label and a command', (text) => {
+    for (const keys of [{ environment: { X: text } }, { labels: { a: text } }, { command: ['sh', '-c', text] }]) {
+      const converted = convert(service(keys))
+      expect([...(converted.conversion?.secrets.keys() ?? [])].map(converted.secret).join()).toContain('sesame')
+      expect(textOf(converted)).not.toContain('sesame')
+    }
+  })
+
   it("in a volume's options is in a secret", () => {
     const volumes = { nas: { driver_opts: { type: 'cifs', device: '//nas/a', o: 'username=a,password=sesame' } } }
     const converted = convert({ ...service({ volumes: ['nas:/a'] }), volumes })
