@@ -237,6 +237,16 @@ describe('each way to another machine', () => {
     'MachineLabel=': ['MachineLabel=k=v', { apiMetadata: {} }],
     'the value of MachineLabel=': ['MachineLabel=k=v', { apiMetadata: { k: 'other' } }],
     'SecretOnly=': ['SecretOnly=k=v', { apiMetadata: {} }],
+    ...Object.fromEntries(
+      ['MachineLabel', 'SecretOnly'].flatMap((key) =>
+        ['k=v z=a', 'z=a k=v', 'k=v k=other', `k=v; ${key}=z=a`, `z=a; ${key}=k=v`].map((pairs): [string, Obstacle] => [
+          `one pair of ${key}=${pairs}`,
+          [`${key}=${pairs}`, {}],
+        ]),
+      ),
+    ),
+    'MachineLabel= beside a matching SecretOnly=': ['MachineLabel=z=a; SecretOnly=k=v', {}],
+    'SecretOnly= beside a matching MachineLabel=': ['MachineLabel=k=v; SecretOnly=z=a', {}],
     'its own Conflicts=': ['Conflicts=x.service', {}, pinned('x', '', 'to')],
     'the Conflicts= of another unit': ['', {}, pinned('x', 'Conflicts=web@*', 'to')],
     'Port=': ['Port=80', {}, pinned('x', 'Port=80', 'to')],
