@@ -59,6 +59,29 @@ it.each([
   expect(Object.keys(machine.read('/var/lib'))).toEqual(['db/uploads/a'])
 })
 
+it.each<[string, DataPlace, readonly string[]]>([
+  ['the directory above', state('shop'), ['db', 'db.before-restore']],
+  ['the directory above, as a path', path('/var/lib/shop'), ['db', 'db.before-restore']],
+  ['a link to the directory above', path('/srv/link'), ['db', 'db.before-restore']],
+  ['the place, as a path', path('/var/lib/shop/db'), ['db']],
+  ['a directory in the place', state('shop/db/inner'), ['db']],
+  ['a directory in what was set aside', state('shop/db.before-restore/inner'), ['db.before-restore']],
+  ['a shorter name', state('shop/d'), []],
+  ['a longer name', state('shop/db2'), []],
+])('keeps exactly the copies that overlap the data of a unit that uses %s', async (_, used, kept) => {
+  const machine = createWorld().machine('m1', {
+    '/var/lib/shop/db/inner/a': '',
+    '/var/lib/shop/db.before-restore/inner/a': '',
+    '/var/lib/shop/d/': '',
+    '/var/lib/shop/db2/': '',
+    '/srv/': '',
+  })
+  symlinkSync(machine.path('/var/lib/shop'), machine.path('/srv/link'))
+  await removeAll(machine, { place: state('shop/db') }, [used])
+  const left = ['db', 'db.before-restore'].filter((name) => existsSync(machine.path(`/var/lib/shop/${name}/inner/a`)))
+  expect(left).toEqual(kept)
+})
+
 it('keeps what a restore has set aside while a unit uses that', async () => {
   const machine = createWorld().machine('m1', { '/var/lib/db.before-restore/a': '' })
   await removeAll(machine, { place: state('db') }, [state('db.before-restore')])
