@@ -80,8 +80,14 @@ it.each([
     ['REBOOT=when-required', 'REBOOT_WINDOW=Thu 04:00 1h30m'],
   ],
   ['update: {reboot-strategy: reboot}, units: [{name: locksmithd.service, content: "[Service]\\nExecStart=/x"}]', []],
-  ['update: {reboot-strategy: etcd-lock}, locksmith: {window-start: "04:00"}', ['REBOOT=manual']],
-  ['update: {reboot-strategy: etcd-lock}, units: [{name: locksmithd.service, mask: true}]', ['REBOOT=manual']],
+  ...['etcd-lock', 'reboot', '"off"'].flatMap((strategy) =>
+    [
+      'units: [{name: locksmithd.service, mask: true}]',
+      'locksmith: {window-start: "04:00"}',
+      'locksmith: {window-length: 1h}',
+      'locksmith: {window-start: "04:00", window-length: long}',
+    ].map((obstacle): [string, string[]] => [`update: {reboot-strategy: ${strategy}}, ${obstacle}`, ['REBOOT=manual']]),
+  ),
   ['update: {group: beta}', []],
 ])('fleetd does the work of locksmith for %s', (coreos, settings) => {
   const texts = adapt(`coreos: {${coreos}}`).steps.map((step) => (step.kind === 'write-file' ? step.text : ''))
