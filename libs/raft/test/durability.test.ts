@@ -148,3 +148,40 @@ describe('§8.7 a disk that lost something', () => {
     ),
   )
 })
+
+it.each<[string, Message]>([
+  ['a vote', { type: 'request-vote', from: 'b', to: 'a', term: 2, lastIndex: 1, lastTerm: 1, isTransfer: false }],
+  [
+    'a snapshot',
+    { type: 'install-snapshot', from: 'b', to: 'a', term: 2, snapshot: { ...firstSnapshot(['a', 'b']), index: 9 } },
+  ],
+])('§1.3 %s is flushed before its answer, also in a term that is stored already', (_, message) => {
+  const raft = member()
+  raft.step({ ...vote, isGranted: false })
+  raft.advance(readyOf(raft))
+  raft.step(message)
+  const { persist, sendNow, sendAfterSync } = readyOf(raft)
+  expect([persist.sync, persist.hardState?.term, sendNow.length, sendAfterSync.length]).toEqual([true, 2, 0, 1])
+})
+
+describe('a restart with a snapshot of entry 3 in term 3', () => {
+  const stored = {
+    id: 'a',
+    random: { next: () => 0 },
+    snapshot: { ...firstSnapshot(['a', 'b', 'c']), index: 3, term: 3 },
+    hardState: { term: 3, votedFor: undefined, commit: 3 },
+  }
+
+  it.each([
+    ['keeps a log that has that entry', [entry(2, 2), entry(3, 3), entry(4, 3)], 4],
+    ['drops a log that has another entry there', [entry(2, 2), entry(3, 2), entry(4, 2)], 3],
+    ['drops a log that ends before that entry', [entry(2, 2)], 3],
+  ])('%s', (_, entries, lastIndex) => {
+    const raft = new Raft({ ...stored, entries })
+    expect([raft.status.lastIndex, raft.termAt(3)]).toEqual([lastIndex, 3])
+  })
+
+  it('refuses a state machine that is older than the snapshot', () => {
+    expect(() => new Raft({ ...stored, applied: 2 })).toThrow(expect.objectContaining({ code: 'raft/damaged-log' }))
+  })
+})

@@ -397,3 +397,32 @@ describe('§2.14 former leaders', () => {
     expect(roleOf(cluster, 'a').kind).toBe(kind)
   })
 })
+
+it.each([
+  [{ lastIndex: 1, lastTerm: 1 }, true],
+  [{ lastIndex: 0, lastTerm: 1 }, false],
+  [{ lastIndex: 9, lastTerm: 0 }, false],
+])('§2.5 a pre-candidate whose log ends at %j gets the pre-vote: %s', (log, isGranted) => {
+  const question = { type: 'request-pre-vote', from: 'b', to: 'a', term: 2, ...log } as const
+  expect(answersOf(founder('a'), question)).toMatchObject([{ isGranted }])
+})
+
+it('§2.5 a late pre-vote does not count as a vote', () => {
+  const a = founder('a')
+  const grant = { type: 'pre-vote', to: 'a', term: 2, isGranted: true, commit: 1, commitTerm: 1 } as const
+  a.raft.campaign()
+  for (const from of 'bcc') answersOf(a, { ...grant, from })
+  expect(a.raft.role).toMatchObject({ kind: 'candidate', term: 2 })
+})
+
+it('§2.7 a leader of an old term learns the new term from the answer to its entries too', () => {
+  const follower = founder('a', plain)
+  answersOf(follower, ask('c', 'a', { term: 7 }))
+  const append = { type: 'append-entries', previousIndex: 1, previousTerm: 1, entries: [], commit: 1 } as const
+  expect(answersOf(follower, { ...append, from: 'b', to: 'a', term: 2 })).toMatchObject([{ to: 'b', term: 7 }])
+})
+
+it('§2.11 a member without a vote ignores the order to campaign', () => {
+  const stranger = founder('x')
+  expect(answersOf(stranger, { type: 'timeout-now', from: 'a', to: 'x', term: 1 })).toEqual([])
+})

@@ -1,5 +1,5 @@
 /** Rules of docs/rules/raft.md §5 and §6, by their numbers. */
-import { type ConfigurationChange, firstSnapshot, type MemberChange } from '@cluster/raft'
+import { type ConfigurationChange, firstSnapshot, type MemberChange, Raft } from '@cluster/raft'
 import { describe, expect, it } from 'vitest'
 import { Cluster } from './cluster.ts'
 import { answersOf, command, founder, type Machine } from './machine.ts'
@@ -108,6 +108,17 @@ describe('§5.3 joint configurations', () => {
       expect([reads, a.commands, a.raft.role.kind]).toEqual(
         hasBoth ? [['confirmed'], [1], 'leader'] : [['failed'], [], 'follower'],
       )
+    },
+  )
+
+  it.each(subsets([...'bcde']).map((answering) => [answering]))(
+    'an election needs both majorities, when the candidate a reaches %j',
+    (answering) => {
+      const configuration = { ...firstSnapshot([...'ade']).configuration, outgoing: [...'abc'] }
+      const cluster = new Cluster('abcde', { snapshot: { ...firstSnapshot([]), configuration } })
+      cluster.isolate('a', ...answering)
+      const hasBoth = ['bc', 'de'].every((half) => answering.some((id) => half.includes(id)))
+      expect(cluster.elect('a').raft.role.kind === 'leader').toBe(hasBoth)
     },
   )
 
@@ -320,5 +331,115 @@ describe('§6 snapshots', () => {
     cluster.heal()
     beat(cluster, 'a')
     expect([b.commands.length, b.snapshot?.index]).toEqual([5, 1])
+  })
+})
+
+it.each<[string, ConfigurationChange['transition'], string, string, string]>([
+  ['~c', 'auto', 'appended', 'ab', 'c'],
+  ['~b ~c', 'auto', 'appended', 'a', 'bc'],
+  ['-c', 'implicit', 'appended', 'ab', ''],
+  ['~c', 'explicit', 'appended', 'ab/abc', ''],
+  ['-a -b -c', 'auto', 'no-voter-left', 'abc', ''],
+  ['', 'auto', 'not-joint', 'abc', ''],
+])(
+  'the change "%s" of abc (%s) is %s, and leaves the voters %s and the learners "%s"',
+  (changes, transition, ...expected) => {
+    const cluster = new Cluster('abc')
+    const a = cluster.elect('a')
+    const result = offer(a, changes, transition)
+    beat(cluster, 'a')
+    expect([result, votersAt(a), a.raft.status.configuration.learners.join('')]).toEqual(expected)
+  },
+)
+
+it('§5.3 a joint configuration cannot be entered from another one', () => {
+  const cluster = new Cluster('abc')
+  const a = cluster.elect('a')
+  offer(a, '-c', 'explicit')
+  beat(cluster, 'a')
+  expect(offer(a, '+d +e')).toBe('still-joint')
+})
+
+it('an update keeps the vote of its member', () => {
+  const cluster = new Cluster('abc')
+  const a = cluster.elect('a')
+  a.raft.proposeChange({ changes: [{ kind: 'update', member: 'c' }] })
+  cluster.settle()
+  expect([a.entries.at(-1)?.kind, votersAt(a)]).toEqual(['configuration', 'abc'])
+})
+
+it.each([
+  ['~a', true, 'no-leader'],
+  ['-a', false, 'not-a-member'],
+])(
+  'after the change %s, with stepDownOnRemoval %s, a refuses proposals as %s',
+  (changes, stepDownOnRemoval, reason) => {
+    const cluster = new Cluster('abc', { stepDownOnRemoval })
+    const a = cluster.elect('a')
+    offer(a, changes)
+    cluster.settle()
+    expect(a.raft.propose(command(1))).toEqual({ kind: 'refused', reason })
+  },
+)
+
+it('a leader takes proposals again when the target of its transfer is removed', () => {
+  const cluster = new Cluster('abc')
+  const a = cluster.elect('a')
+  cluster.isolate('c')
+  offer(a, '-c')
+  a.raft.transferLeadership('c')
+  cluster.settle()
+  expect(a.raft.propose(command(1)).kind).toBe('appended')
+})
+
+it('a member with a durable state machine restarts with the members of the entries that it has applied', () => {
+  const cluster = new Cluster('abc')
+  const a = cluster.elect('a')
+  offer(a, '-c')
+  cluster.settle()
+  const { snapshot, hardState, entries } = a
+  const { applied } = a.raft.status
+  const raft = new Raft({ id: 'a', random: { next: () => 0 }, snapshot, hardState, entries, applied })
+  expect(raft.status.configuration.voters).toEqual(['a', 'b'])
+})
+
+it.each([
+  ['the only voter', 'auto', 'leader'],
+  ['the only new voter of a joint configuration', 'explicit', 'follower'],
+] as const)('§3.17 with a disk that hangs, %s (%s) ends as a %s', (_, transition, kind) => {
+  const cluster = new Cluster('ab', { checkQuorum: false })
+  const a = cluster.elect('a')
+  offer(a, '-b', transition)
+  cluster.settle()
+  a.raft.propose(command(1))
+  a.work()
+  cluster.tick('a', 11)
+  expect(a.raft.role.kind).toBe(kind)
+})
+
+describe('a member whose uncommitted change of term 2 was replaced in term 3', () => {
+  function withLostChange(): Machine {
+    const cluster = new Cluster('abc', { preVote: false, checkQuorum: false })
+    const a = cluster.elect('a')
+    cluster.isolate('a')
+    offer(a, '-c')
+    cluster.settle()
+    a.crash()
+    a.start()
+    return a
+  }
+
+  it('does not commit the change when a voter reports that index as committed', () => {
+    const a = withLostChange()
+    a.raft.campaign()
+    answersOf(a, { type: 'vote', from: 'b', to: 'a', term: 3, isGranted: false, commit: 3, commitTerm: 3 })
+    expect(a.raft.status).toMatchObject({ commit: 2, lastIndex: 3 })
+  })
+
+  it('§6.6 replaces its log by a snapshot of that index', () => {
+    const a = withLostChange()
+    const snapshot = { ...firstSnapshot(['a', 'b', 'c'], command(7)), index: 3, term: 3 }
+    answersOf(a, { type: 'install-snapshot', from: 'b', to: 'a', term: 3, snapshot })
+    expect([a.raft.termAt(3), a.commands, votersAt(a)]).toEqual([3, [7], 'abc'])
   })
 })

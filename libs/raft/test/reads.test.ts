@@ -127,3 +127,27 @@ it('§4.5 §4.9 trap 21: a leader that slept through an election answers no read
   cluster.settle()
   expect(reads).toEqual([early, late].map((read) => ({ kind: 'failed', read })))
 })
+
+it('§4.3 a leader that is elected again confirms no read with the answers of its earlier term', () => {
+  const cluster = new Cluster('abc', { checkQuorum: false })
+  const reads = listen(cluster)
+  cluster.elect('a')
+  cluster.tick('a', 5)
+  cluster.settle()
+  cluster.elect('b')
+  const { raft } = cluster.elect('a')
+  cluster.isolate('a')
+  raft.readIndex()
+  cluster.settle()
+  expect([raft.role.kind, reads]).toEqual(['leader', []])
+})
+
+it('§4.7 a forwarded read fails as soon as the follower learns of a new term', () => {
+  const cluster = new Cluster('abc', { checkQuorum: false })
+  const reads = listen(cluster)
+  cluster.elect('a')
+  cluster.isolate('a')
+  const read = cluster.machine('b').raft.readIndex()
+  cluster.elect('c')
+  expect(reads).toEqual([{ kind: 'failed', read }])
+})

@@ -1,6 +1,7 @@
 /** Rules of docs/rules/raft.md §3, by their numbers. */
-import type { Message } from '@cluster/raft'
+import { firstSnapshot, type Message } from '@cluster/raft'
 import { describe, expect, it } from 'vitest'
+import { applyRaftDefaults } from '../src/settings.ts'
 import { Cluster } from './cluster.ts'
 import { answersOf, command, founder, type Machine } from './machine.ts'
 
@@ -315,6 +316,17 @@ it.each([
     const entries = [{ index: 2, term: 2, kind: 'command', data: command(1) }] as const
     answersOf(follower, { ...append, term: 2, previousIndex: 1, previousTerm: 1, entries })
     expect(answersOf(follower, { ...append, term: 3, ...conflict })).toEqual([])
+    const snapshot = { ...firstSnapshot(['a', 'b', 'c']), index: 9, term: 3 }
+    expect(answersOf(follower, { type: 'install-snapshot', from: 'a', to: 'b', term: 3, snapshot })).toEqual([])
     expect(follower.raft.status).toMatchObject({ divergedIndex: 2, lastIndex: 2 })
   },
 )
+
+it('the default limits are those of the README', () => {
+  expect(applyRaftDefaults({})).toMatchObject({
+    appendBytesMax: 2 ** 20,
+    inflightAppendsMax: 256,
+    inflightBytesMax: 16 * 2 ** 20,
+    uncommittedBytesMax: 64 * 2 ** 20,
+  })
+})
