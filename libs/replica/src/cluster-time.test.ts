@@ -40,3 +40,10 @@ it('goes back only as far as an answer proves', () => {
   follow(2400, 10)
   expect(now()).toBe(2410)
 })
+
+it('never follows a leader back to before a time in the log', () => {
+  const time = createClusterTime({ nowMs: () => startMs, monotonicMs: () => 0 })
+  time.notBefore(startMs - 1000)
+  time.follow(startMs - 60_000, 0)
+  expect(time.nowMs()).toBe(startMs - 1000)
+})

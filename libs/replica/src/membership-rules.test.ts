@@ -81,3 +81,12 @@ it.each([
     expect(checkMembershipChange(change, stateOf(voters, { silent }))?.reason).toBe(reason)
   },
 )
+
+it.each(['add', 'update'] as const)("%s is refused if any of the peer URLs is any of another member's", (kind) => {
+  const members = [
+    { id: 'a', peerUrls: ['a'] },
+    { id: 'b', peerUrls: ['b1', 'b2'] },
+  ]
+  const change = { kind, id: kind === 'add' ? 'n' : 'a', peerUrls: ['new', 'b2'] }
+  expect(checkMembershipChange(change, { ...stateOf('ab'), members })?.reason).toBe('url-exists')
+})

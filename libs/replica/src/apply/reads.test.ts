@@ -1,5 +1,7 @@
 import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
+import { createTestCluster } from '../../test/test-context.ts'
+import { ReadBarrier } from '../consensus/read-barrier.ts'
 import { LinearizableReadQueue } from './reads.ts'
 
 function open() {
@@ -59,3 +61,47 @@ it('queued reads can be answered without a round, and those of a round still wai
   reads.onReady()
   expect([answers, state.rounds]).toEqual([['b ready', 'a ready'], 1])
 })
+
+it('a renewal gets its own answer when an earlier one of its round has timed out', () => {
+  const clock = { nowMs: 0, timer: (): void => undefined }
+  const renewals = new LinearizableReadQueue<string, number>({
+    startRound: () => undefined,
+    timers: {
+      after: (_, callback) => {
+        clock.timer = callback
+        return () => undefined
+      },
+    },
+    monotonicMs: () => clock.nowMs,
+    log: silentLogger,
+    timeoutMs: 7000,
+    countMax: 3,
+  })
+  const answers: unknown[] = []
+  for (const id of ['early', 'late']) {
+    renewals.add((failure, answer) => answers.push(failure ?? answer), id)
+    clock.nowMs += 3500
+  }
+  renewals.flush()
+  clock.timer()
+  renewals.onReady([1, 2])
+  expect(answers).toEqual(['timeout', 2])
+})
+
+it.each([
+  ['its own round, once that index is applied', 0, 'confirmed', 9, true],
+  ['its own round, before that index is applied', 0, 'confirmed', 8, false],
+  ['an earlier round', -1, 'confirmed', 9, false],
+  ['a round that has failed', 0, 'failed', 9, false],
+] as const)(
+  'a read is ready only after its own round is confirmed and applied: %s',
+  (_, offset, kind, applied, isReady) => {
+    const { raft } = createTestCluster().follower
+    const barrier = new ReadBarrier({ raft })
+    const read = raft.readIndex() + 1 + offset
+    barrier.request()
+    barrier.poll(0)
+    barrier.onReads([{ kind, read, index: 9 }])
+    expect(barrier.poll(applied)).toBe(isReady)
+  },
+)

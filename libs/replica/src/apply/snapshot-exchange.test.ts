@@ -1,6 +1,6 @@
 import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
-import { encodeSnapshotMetadata } from '../entry.ts'
+import { decodeSnapshotMetadata, encodeSnapshotMetadata } from '../entry.ts'
 import { singleMemberConfiguration } from '../founding.ts'
 import type { SnapshotPart } from '../transport/peers.ts'
 import type { SnapshotFiles } from './replica-options.ts'
@@ -138,4 +138,53 @@ it.each(['write', 'commit'])(
     await exchange.close()
     expect(done).toEqual([1, 0, 1, 'stored'])
   },
+)
+
+const metadata = {
+  formatVersion: 1,
+  index: 5,
+  term: 1,
+  timeMs: 0,
+  configuration: singleMemberConfiguration('a1'),
+  incarnation: null,
+} as const
+
+it.each([
+  ['a duplicate', { number: 1 }],
+  ['a part that comes early', { number: 3 }],
+  ['a part of another snapshot', { index: 6 }],
+])('does not store %s', async (_, stray) => {
+  const written: Uint8Array[] = []
+  const ignore = async (): Promise<void> => undefined
+  const exchange = new SnapshotExchange({
+    snapshots: {
+      create: async () => ({ write: async (part) => void written.push(part), commit: ignore, abort: ignore }),
+      read: async function* () {},
+    },
+    snapshotWith: async () => metadata,
+    log: silentLogger,
+    sendPart: () => undefined,
+    askFor: () => undefined,
+    stored: () => undefined,
+  })
+  const partOf = (number: number) => ({
+    member: 'a1',
+    number,
+    index: 5,
+    term: 1,
+    isLast: false,
+    data: Uint8Array.of(number),
+  })
+  exchange.receive({ ...partOf(0), data: encodeSnapshotMetadata(metadata) })
+  for (const part of [partOf(1), { ...partOf(2), ...stray, data: Uint8Array.of(99) }, partOf(2)]) exchange.receive(part)
+  await exchange.close()
+  expect(written.slice(1)).toEqual([Uint8Array.of(1), Uint8Array.of(2)])
+})
+
+it.each([{ formatVersion: 2 }, ...Object.keys(metadata).map((field) => ({ [field]: undefined }))])(
+  'refuses a snapshot whose metadata has %o',
+  (change) =>
+    expect(() => decodeSnapshotMetadata(Buffer.from(JSON.stringify({ ...metadata, ...change })))).toThrow(
+      expect.objectContaining({ code: 'replica/unknown-snapshot' }),
+    ),
 )

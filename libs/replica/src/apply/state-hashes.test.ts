@@ -39,3 +39,12 @@ it('a hash is due at the first command of a process and of five minutes, also wh
   const due = [1, 299_999, 300_000, 299_998, 300_001].map((timeMs) => hashes.isDue(5, timeMs))
   expect([due, hashes.isDue(0, 300_002)]).toEqual([[true, false, true, false, false], true])
 })
+
+it.each(['ab', 'abcd'])('half of the voters %s are no majority against the other half', (all) => {
+  const hashes = hashed('x')
+  for (const member of all.slice(all.length / 2)) hashes.hear(member, hashed('y').own ?? expect.fail())
+  expect([hashes.compare('a', [...all]), hashes.comparedIndex]).toEqual([
+    { state: expect.stringContaining('no majority') },
+    0,
+  ])
+})

@@ -11,3 +11,12 @@ it.each([
   const claims = new PeerRejectionTracker()
   expect(from.some((member) => claims.add(member, voters))).toBe(ends)
 })
+
+it.each([
+  ['ab', 1],
+  ['abcd', 2],
+  ['abcde', 3],
+])('one of the voters %s shuts down when %i others refuse it', (all, count) => {
+  const claims = new PeerRejectionTracker()
+  expect([...all.slice(1)].findIndex((member) => claims.add(member, [...all])) + 1).toBe(count)
+})

@@ -127,3 +127,34 @@ it('drops a proposal that expired while the process was paused, before its calle
   atFollower.flush()
   expect([follower.sent, follower.notified]).toEqual([[], [{ type: 'abandoned', number: 0 }]])
 })
+
+it.each([
+  ['this term', 0, 1],
+  ['an earlier term, which their sender repeats in this one', -1, 0],
+])('a leader appends the proposals of its own term only: %s', (_, termOffset, count) => {
+  const { term, atLeader, appended } = open()
+  const batch = { type: 'proposals', from: 'b', to: 'a', origin: 7, oldest: 0, first: 0 } as const
+  atLeader.accept({ ...batch, term: term + termOffset, data: [proposal(0)] })
+  expect(appended()).toBe(count)
+})
+
+it('a former leader does not pass forwarded proposals on', () => {
+  const { follower, term, atFollower } = open()
+  atFollower.accept({
+    type: 'proposals',
+    from: 'c',
+    to: 'b',
+    term,
+    origin: 8,
+    oldest: 0,
+    first: 0,
+    data: [proposal(0)],
+  })
+  expect(follower.raft.ready()).toBeUndefined()
+})
+
+it.each([0, 1, 2, 3, 4, 5, 6, 7])('an entry whose ID differs in byte %i does not settle a proposal', (byte) => {
+  const { atFollower } = open()
+  atFollower.add(proposal(0))
+  expect([atFollower.settle(proposal(0).with(byte, 99)), atFollower.settle(proposal(0))]).toEqual([false, true])
+})

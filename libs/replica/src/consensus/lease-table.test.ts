@@ -1,5 +1,10 @@
+import { type Configuration, firstSnapshot, Raft } from '@cluster/raft'
 import { describe, expect, it } from 'vitest'
+import { createTestCluster } from '../../test/test-context.ts'
+import type { RenewalRequest, RenewalResponse } from './lease-messages.ts'
 import { LeaseTable } from './lease-table.ts'
+import { Lessor } from './lessor.ts'
+import { RenewalForwarder } from './renewal-forwarder.ts'
 
 /** A member that started long ago, with a lease of 5 s that was granted at 60 s. */
 function open(graceMs = 2500): LeaseTable {
@@ -93,4 +98,87 @@ it('a renewal for longer than the tracked TTL outlasts a postponed expiry, but n
   expect(table.takeDue(5000)).toEqual([])
   table.track([['a', 1000, 1000, 3, false]], 5000)
   expect(table.takeDue(6000)).toEqual([['a', 3]])
+})
+
+describe('a renewal between members', () => {
+  const request: RenewalRequest = { origin: 7, number: 1, term: 2, renewals: [['x', 5000, true]] }
+
+  /** Member a, which leads in term 2. The members in `acknowledging` have stored its first entry. */
+  function openLessor(members: Partial<Configuration> = {}, acknowledging = 'bcde') {
+    const first = firstSnapshot(['a', 'b', 'c'])
+    const snapshot = { ...first, configuration: { ...first.configuration, ...members } }
+    const raft = new Raft({ id: 'a', random: { next: () => 0 }, snapshot, preVote: false })
+    const flush = (): void => raft.advance(raft.ready() ?? expect.fail())
+    raft.campaign()
+    flush()
+    for (const from of 'bcde')
+      raft.step({ type: 'vote', from, to: 'a', term: 2, isGranted: true, commit: 1, commitTerm: 1 })
+    flush()
+    for (const from of acknowledging) raft.step({ type: 'append-accepted', from, to: 'a', term: 2, index: 2 })
+    const responses: RenewalResponse[] = []
+    const context = { ...createTestCluster().leader.context, raft }
+    return { raft, responses, lessor: new Lessor(context, (_, response) => void responses.push(response)) }
+  }
+
+  it.each<[string, Partial<Configuration>, string, Partial<RenewalRequest>, string, boolean]>([
+    ['one of three voters', {}, 'b', {}, 'bc', true],
+    ['the leader itself', {}, 'a', {}, 'bc', false],
+    ['a learner', { learners: ['l'] }, 'l', {}, 'bc', false],
+    ['one of four voters', { voters: [...'abcd'] }, 'b', {}, 'bcd', false],
+    ['one of five voters', { voters: [...'abcde'] }, 'b', {}, 'bcde', false],
+    ['a voter of a joint configuration', { outgoing: [...'ade'] }, 'b', {}, 'bcde', false],
+    ['a voter that asked in an earlier term', {}, 'b', { term: 1 }, 'bc', false],
+    ['a voter, before the first commit of the term', {}, 'b', {}, '', false],
+  ])(
+    'is confirmed without heartbeats only by a majority: %s',
+    (_, members, from, fields, acknowledging, isConfirmed) => {
+      const { raft, lessor, responses } = openLessor(members, acknowledging)
+      lessor.renew(from, { ...request, ...fields })
+      expect([raft.role.kind, responses.map(({ index }) => index)]).toEqual(['leader', isConfirmed ? [2] : []])
+    },
+  )
+
+  it('is not confirmed by a round that has failed', () => {
+    const { raft, lessor, responses } = openLessor()
+    lessor.renew('a', request)
+    raft.step({ type: 'heartbeat', from: 'b', to: 'a', term: 3, commit: 2, round: 1 })
+    const reads = raft.ready()?.reads ?? []
+    lessor.onReads(reads)
+    expect([reads.length, responses]).toEqual([1, []])
+  })
+
+  it.each<[string, (lessor: Lessor) => void]>([
+    ['has confirmed it as the leader', (lessor) => lessor.renew('b', request)],
+    ['has sent it to the leader', (lessor) => lessor.noteRequest(request)],
+    ['has seen it in a heartbeat', (lessor) => lessor.noteHeartbeat({ renewals: [['x', 5000]] })],
+    ['has seen it in a vote', (lessor) => lessor.noteVote({ renewals: [['x', 5000]] })],
+  ])('reaches the next leader in the vote of a member that %s', (_, learn) => {
+    const { lessor } = openLessor()
+    learn(lessor)
+    const vote = { type: 'vote', from: 'a', to: 'c', term: 3, isGranted: true, commit: 2, commitTerm: 2 } as const
+    expect(lessor.withRenewals(vote)).toMatchObject({ renewals: [['x', 5000]] })
+  })
+
+  it('cannot be undone by an expiry that a follower forwards', () => {
+    const { follower } = createTestCluster()
+    const lessor = new Lessor(follower.context, () => undefined)
+    lessor.track([['x', 0, 0, 1]], [])
+    lessor.expire(['x', 1], Uint8Array.of(1))
+    expect(follower.raft.ready()).toBeUndefined()
+  })
+
+  it.each([
+    ['its own answer', {}, 5, true],
+    ['an answer to an earlier process', { origin: 6 }, 5, false],
+    ['an answer to an earlier batch', { number: 0 }, 5, false],
+    ['its own answer, before the entries that it depends on', {}, 4, false],
+  ])('ends only with its own answer, once that is applied: %s', (_, fields, appliedIndex, isAnswered) => {
+    const { follower, term } = createTestCluster()
+    const forwarder = new RenewalForwarder(follower.context, { origin: 7, retryMs: 500, request: () => undefined })
+    forwarder.add(request.renewals)
+    forwarder.flush()
+    forwarder.onResponse({ origin: 7, number: 1, term, index: 5, remainingMs: [5000], ...fields })
+    forwarder.settle(appliedIndex)
+    expect(follower.notified).toHaveLength(isAnswered ? 1 : 0)
+  })
 })

@@ -26,3 +26,14 @@ it('holds back a Ready with a vote, and those after it, until the vote is durabl
 it('does not wait for the disk when only the commit index has advanced', () => {
   expect(open().persist(1, { term: 0, votedFor: undefined, commit: 5 })).toBe(false)
 })
+
+it.each([
+  ['a term without a vote', { term: 3, votedFor: undefined, commit: 0 }],
+  ['a vote in a term that is stored already', { term: 2, votedFor: 'a', commit: 0 }],
+])('waits for the disk after %s', (_, hardState) => {
+  const { disk, log, persist } = open()
+  persist(1, { term: 2, votedFor: undefined, commit: 0 })
+  disk.durableCount = 1
+  log.takeDurable()
+  expect([persist(2, hardState), log.takeDurable()]).toEqual([true, undefined])
+})

@@ -71,3 +71,32 @@ it('the leader admits a forced change at once', () => {
   const membership = new ConsensusMembership(createTestCluster().leader.raft, 0, () => false)
   expect(membership.admits(toConfigurationChange({ ticket: '1', change: removal, isForced: true }))).toBe(true)
 })
+
+it.each<[string, (cluster: ReturnType<typeof createTestCluster>) => void, boolean]>([
+  ['has caught up', () => undefined, true],
+  [
+    'lags by more than 1,000 entries',
+    ({ leader, settle }) => {
+      for (let count = 0; count <= 1000; count += 1) leader.raft.proposeEmpty()
+      settle(['l'])
+    },
+    false,
+  ],
+  [
+    'has not answered for an election timeout',
+    ({ leader, settle }) => {
+      for (let tick = 0; tick < 11; tick += 1) {
+        leader.raft.tick()
+        settle(['l'])
+      }
+    },
+    false,
+  ],
+  ['cannot be reached', ({ leader }) => leader.raft.unreachable('l'), false],
+])('the leader promotes a learner only while it keeps up: one that %s', (_, prepare, isAdmitted) => {
+  const cluster = createTestCluster(['l'])
+  prepare(cluster)
+  const membership = new ConsensusMembership(cluster.leader.raft, 0, () => false)
+  const request = toConfigurationChange({ ticket: '1', change: { kind: 'promote', id: 'l' } })
+  expect(membership.admits(request)).toBe(isAdmitted)
+})

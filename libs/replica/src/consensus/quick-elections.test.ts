@@ -1,6 +1,7 @@
 import { firstSnapshot, type Message, Raft } from '@cluster/raft'
 import { expect, it } from 'vitest'
-import { ElectionRetryTicker } from './quick-elections.ts'
+import { createTestCluster } from '../../test/test-context.ts'
+import { ElectionRetryTicker, pickTransferee } from './quick-elections.ts'
 
 /** Three members, of which a leads. The election timeout is 10 ticks; for c it is 19 with a chance of 0.9. */
 function open(chanceOfC: number) {
@@ -47,4 +48,13 @@ it('a member that asked a moment too early asks again', () => {
 it('a split vote costs three ticks', () => {
   const pass = open(0)
   expect([pass(10, 'bc', 'bc'), pass(3, 'bc', 'bc')]).toEqual(['', 'b'])
+})
+
+it('a leader hands over to the voter with the longest log, and never to a learner', () => {
+  const { leader, settle } = createTestCluster(['l'])
+  for (const hung of ['b', 'bc']) {
+    leader.raft.proposeEmpty()
+    settle([...hung])
+  }
+  expect(pickTransferee(leader.raft)).toBe('c')
 })

@@ -41,3 +41,11 @@ it('a leader ends the transfer to a follower that has stopped requesting parts',
   leader.tick(sender, 1)
   expect(sender.recipients).toEqual([])
 })
+
+it('a follower takes parts only from the leader whose snapshot it fetches', () => {
+  const { receiver, offer, notified } = openReceiver()
+  receiver.onOffer(offer)
+  const part = { member: 'b', number: 0, index: 50, term: offer.term, isLast: false, data: Uint8Array.of(1) }
+  for (const from of ['c', 'a']) receiver.onPart({ ...part, type: 'snapshot-part', from, to: 'b' })
+  expect(notified).toMatchObject([{ member: 'a' }])
+})

@@ -1,5 +1,5 @@
 import { emptyConfiguration } from '@cluster/raft/internal'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { forkIncarnation } from '../incarnation.ts'
 import { checkHandshake, parseRejectionReason } from './handshake.ts'
 import { IncomingStreams } from './incoming-streams.ts'
@@ -77,3 +77,38 @@ it.each([founded, '2000-cd'])(
     expect(topics()).toEqual(['stranger'])
   },
 )
+
+it.each([
+  [{}, undefined],
+  [{ 'x-cluster': 'c2' }, 412],
+  [{ 'x-to': 'c' }, 412],
+  [{ 'x-format': '2' }, 412],
+  [{ 'x-log': 'empty' }, 409],
+  [{ 'x-log': 'empty', 'x-from': 'new' }, undefined],
+])('a member without records of its peers answers a stream with %j with the refusal %s', (change, status) => {
+  const headers = { 'x-format': '1', 'x-cluster': 'c1', 'x-from': 'b', 'x-to': 'a', ...change }
+  const members = [
+    { id: 'b', peerUrls: [], name: 'b' },
+    { id: 'new', peerUrls: [] },
+  ]
+  expect(checkHandshake(headers, { ...view, members }, new PeerLogLossDetector())?.status).toBe(status)
+})
+
+it.each([
+  ['nothing has changed', {}, false],
+  ['its member was removed', { removed: ['b'] }, true],
+  ['this member has learnt that it is in another cluster', { incarnation: '2000-cd' }, true],
+])('an open stream is closed only if it would be refused now: %s', (_, change, isClosed) => {
+  const [ignore, close] = [() => undefined, vi.fn()]
+  const incoming = new IncomingStreams({
+    network: { monotonicMs: () => 0 },
+    view: () => view,
+    logs: () => logs,
+    outgoing: { noteHeard: ignore, reset: ignore, resetStale: ignore },
+    ...{ deliver: ignore, count: ignore, say: ignore },
+  })
+  const stream = { 'x-format': '1', 'x-cluster': 'c1', 'x-from': 'b', 'x-to': 'a', 'x-incarnation': view.incarnation }
+  incoming.receive(stream, close)
+  incoming.recheck({ ...view, ...change })
+  expect(close).toHaveBeenCalledTimes(isClosed ? 1 : 0)
+})

@@ -70,3 +70,13 @@ it.each(['null', '{"b":null}', '{"b":{"term":3,"index":40}}', '{"b":'])(
     expect(openPeerLogPositionsFile(directory, 'a').logs.findLoss('b', first)).toBeUndefined()
   },
 )
+
+it.each([
+  { type: 'request-vote', lastIndex: 1, lastTerm: 1, isTransfer: false },
+  { type: 'vote', isGranted: true, commit: 1, commitTerm: 1 },
+  { type: 'append-accepted', index: 1 },
+] as const)('a peer that forgets the term of its $type has lost its log', (message) => {
+  const logs = new PeerLogLossDetector()
+  logs.note({ ...message, ...between, term: 2 }, first)
+  expect(logs.findLoss('b', { ...first, origin: '2' })).toMatchObject({ term: 2 })
+})
