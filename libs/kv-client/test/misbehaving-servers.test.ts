@@ -1,9 +1,12 @@
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
+import { Readable } from 'node:stream'
 import {
+  createHttpClient,
   emptyResponse,
   getHeader,
   type Handler,
+  type HttpClient,
   type HttpRequest,
   type HttpResponse,
   jsonResponse,
@@ -17,6 +20,7 @@ import { isClusterError, seededRandom, systemClock } from '@cluster/prelude'
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connectEtcd2, type EtcdConnectOptions } from '../src/internal.ts'
+import { fetchWithRedirects } from '../src/redirects.ts'
 
 /** No answer takes that long, however busy the computer is. Who gives none lets the time pass: see `fallSilent`. */
 const requestTimeoutMs = 60_000
@@ -154,6 +158,9 @@ describe('a server that refuses', () => {
     ['no leader', refusing(500, 300, 'Raft Internal Error', 'etcdserver: request timed out'), 'kv/timeout'],
     ['no space', refusing(500, 300, 'Raft Internal Error', 'etcdserver: no space'), 'kv/refused'],
     ['too many writes', refusing(500, 300, 'Raft Internal Error', 'etcdserver: too many requests'), 'kv/refused'],
+    ['a large write', refusing(500, 300, 'Raft Internal Error', 'etcdserver: request is too large'), 'kv/refused'],
+    ['a proxy with a broken backend', textResponse(502, 'bad gateway'), 'kv/timeout'],
+    ['a proxy with a slow backend', textResponse(504, 'gateway timeout'), 'kv/timeout'],
     ['a proxy with nobody behind', textResponse(503, 'zero endpoints'), 'kv/timeout'],
   ])('%s', async (_, answer, code) => {
     const kv = connect([await listen(() => answer)])
@@ -206,6 +213,21 @@ describe('several endpoints', () => {
     expect(writes).toBe(0)
   })
 
+  it('do not hear a delete twice that may have arrived', async () => {
+    const next = vi.fn(() => good())
+    const endpoints = [await listen(() => refusing(500, 300, 'Raft Internal Error')), await listen(next)]
+    expect(await codeOf(connect(endpoints).delete('/a'))).toBe('kv/timeout')
+    expect(await codeOf(connect(endpoints).deletePrefix('/a'))).toBe('kv/timeout')
+    expect(next).not.toHaveBeenCalled()
+  })
+
+  it('take a write that a member of a second cluster has refused', async () => {
+    const second = await listen(() =>
+      refusing(500, 300, 'Raft Internal Error', 'etcdserver: two clusters have the same ID'),
+    )
+    expect((await connect([second, await listen(() => good())]).put('/a', 'x')).ok).toBe(true)
+  })
+
   it('are left alone for a while after they failed', async () => {
     let asked = 0
     const failing = await listen(() => {
@@ -234,6 +256,22 @@ describe('redirects', () => {
     })
     const follower = await listen((request) => emptyResponse(307, [['Location', leader + request.target]]))
     expect(await connect([follower]).put('/a', 'x y')).toEqual({ ok: true, value: 9 })
+  })
+
+  it.each([
+    ['https://a:1', 'http://a:1', ['https://a:1/ true']],
+    ['https://a:1', 'https://b:1', ['https://a:1/ true', 'https://b:1/ false']],
+    ['http://a:1', 'https://a:1', ['http://a:1/ true', 'https://a:1/ false']],
+  ])('from %s to %s never leave TLS, and take the password to the same origin only', async (from, to, expected) => {
+    const seen: string[] = []
+    await using client = createHttpClient({})
+    const fetch: HttpClient['fetch'] = async ({ url, headers = [] }) => {
+      const status = seen.push(`${url} ${headers.length > 0}`) === 1 ? 307 : 200
+      return { status, headers: [['location', to]], body: Readable.from([]), discard: () => undefined }
+    }
+    const options = { authorization: 'Basic x', endpoints: [from], refuse: (found: string) => new Error(found) }
+    await codeOf(fetchWithRedirects({ ...options, client: { ...client, fetch } }, { url: `${from}/` }))
+    expect(seen).toEqual(expected)
   })
 
   it('take the password to endpoints only', async () => {

@@ -294,3 +294,22 @@ it('reads users and roles in the shapes that servers have for them', async () =>
   expect(await api.auth.role('r')).toEqual({ name: 'r', permissions: { read: ['/*'], write: [] } })
   expect(await api.auth.isEnabled()).toBe(true)
 })
+
+it.each<[string, (api: ReturnType<typeof apiAt>) => Promise<unknown>, number]>([
+  ['a read', ({ keys }) => keys.get('/a'), 1],
+  ['a create', ({ keys }) => keys.set('/a', 'v', { prevExist: false }), 0],
+  ['a swap by index', ({ keys }) => keys.set('/a', 'v', { prevIndex: 5 }), 0],
+  ['a swap by value', ({ keys }) => keys.set('/a', 'v', { prevValue: 'old' }), 0],
+  ['an in-order key', ({ keys }) => keys.createInOrder('/a', 'v'), 0],
+  ['a delete', ({ keys }) => keys.delete('/a'), 0],
+  ['a new member', ({ members }) => members.add(['http://m:1']), 0],
+  ['the removal of a member', ({ members }) => members.remove('1'), 0],
+  ['a grant', ({ auth }) => auth.grantRoles('ann', ['root']), 0],
+  ['the removal of a user', ({ auth }) => auth.removeUser('ann'), 0],
+])('only a request that can be repeated goes on after a server error: %s', async (_, ask, repeats) => {
+  await using failing = await startV2Server((_, response) => void response.writeHead(500).end())
+  await using next = await startV2Server((_, response) => sendEvent(response, { action: 'get', node: file('v') }))
+  await using api = apiAt([failing.url, next.url])
+  await ask(api).catch(() => undefined)
+  expect([failing.asked.length, next.asked.length]).toEqual([1, repeats])
+})

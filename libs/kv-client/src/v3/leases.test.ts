@@ -1,12 +1,14 @@
 import { setImmediate } from 'node:timers/promises'
 import { type EtcdErrorName, etcdError, etcdMethods } from '@cluster/etcd-api'
-import { KvError } from '@cluster/kv'
+import { type Kv, KvError } from '@cluster/kv'
 import { toRevision } from '@cluster/kv/internal'
 import { seededRandom } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
+import type { EtcdClientState } from '../connect-options.ts'
 import { classifyFailure } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'
+import { createEtcd3Kv } from './etcd3.ts'
 import { createLeaseManager } from './leases.ts'
 import { decodeUtf8, encodeUtf8 } from './utf8.ts'
 
@@ -123,4 +125,23 @@ it('many leases are asked for a few at a time', async () => {
   const ids = Array.from({ length: 100 }, (_, at) => BigInt(at))
   const left = await createLeaseManager(members, createManualClock(), seededRandom(1)).secondsLeft(ids)
   expect([left.size, most]).toEqual([99, 4])
+})
+
+it.each<[string, (kv: Kv) => Promise<unknown>, boolean]>([
+  ['get', (kv) => kv.get('/a'), true],
+  ['range', (kv) => kv.range('/a'), true],
+  ['put', (kv) => kv.put('/a', 'x'), false],
+  ['delete', (kv) => kv.delete('/a'), false],
+  ['deletePrefix', (kv) => kv.deletePrefix('/a'), false],
+])('only a read may go to another member after a timeout: %s', async (_, ask, mayBeRepeated) => {
+  const calls: boolean[] = []
+  const members: Pick<ClusterClient, 'call'> = {
+    async call(_method, _request, { isIdempotent }) {
+      calls.push(isIdempotent)
+      throw new KvError('kv/timeout', 'no answer')
+    },
+  }
+  const context: Partial<EtcdClientState> = { clock: createManualClock(), random: seededRandom(1), root: '/' }
+  await expect(ask(createEtcd3Kv(members as ClusterClient, context as EtcdClientState))).rejects.toThrow('no answer')
+  expect(calls).toEqual([mayBeRepeated])
 })
