@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { createElection, type ElectionUpdate, type HeldLock, type LockOptions, withLock } from '@cluster/kv'
+import { createElection, type ElectionUpdate, type HeldLock, KvError, type LockOptions, withLock } from '@cluster/kv'
 import { seededRandom } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { sampleSeeds } from '@cluster/testing/support/sample-size'
@@ -374,4 +374,22 @@ describe('20 contenders under kills, pauses, partitions, clock drift and outages
     expect(run.tokens.length).toBeGreaterThan(10)
     if (seed === 1) expect(await simulate(seed)).toEqual(run)
   })
+})
+
+it.each([
+  ['kv/unavailable', true],
+  ['kv/timeout', true],
+  ['kv/invalid-answer', true],
+  ['kv/compacted', true],
+  ['kv/refused', false],
+  ['kv/closed', false],
+] as const)('a contender that gets %s tries again: %s', async (code, isAcquired) => {
+  const { time, join, hold } = start()
+  const contender = join()
+  const failures = [new KvError(code, 'it failed')]
+  const get: typeof contender.kv.get = (name) =>
+    failures.length > 0 ? Promise.reject(failures.pop()) : contender.kv.get(name)
+  const holder = hold({ ...contender, kv: { ...contender.kv, get } })
+  await time.advance(1000)
+  expect(holder).toMatchObject(isAcquired ? { lock: expect.anything() } : { ended: { code } })
 })
