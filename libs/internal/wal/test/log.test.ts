@@ -591,3 +591,19 @@ it('§8.4 a name that a killed process has not flushed is durable before the nex
     expect([last, open(next.crash(dropAllUnsyncedWrites)).log.lastIndex]).toEqual([last, log.lastIndex])
   }
 })
+
+it.each([
+  [2, 'ab'],
+  [3, undefined],
+])('after a snapshot of term %i, the vote of term 2 is %s', async (term, votedFor) => {
+  const disk = createMemoryDisk()
+  const { log } = open(disk)
+  log.append({ entries: entries(1, 3, 2), hardState: { term: 2, votedFor: 'ab', commit: 1 } })
+  log.close()
+  await putSnapshot(disk, 3, term)
+  expect(reopen(disk).hardState).toEqual({ term, votedFor, commit: 3 })
+})
+
+it.each(['lost+found', '.forced'])('a new log is made in a directory that has only %s', (name) => {
+  expect(open(createMemoryDisk(['/data', `/data/${name}`])).recovered.isFresh).toBe(true)
+})

@@ -153,3 +153,11 @@ it('replaces what a killed process left half written', async () => {
   await putSnapshot(disk, at.index, at.term, ['whole'])
   expect(await read(disk)).toEqual(['whole'])
 })
+
+it('a short write is a full disk, and leaves nothing', async () => {
+  const disk = createMemoryDisk(['/data'])
+  const writer = await snapshotsOf(disk).create(at)
+  disk.onOperation = ({ kind }) => (kind === 'write' ? { kind: 'short-write', bytes: 1 } : undefined)
+  await expect(writer.write(new Uint8Array(10))).rejects.toThrow(code('wal/no-space'))
+  expect(disk.list('/data/snapshots')).toEqual([])
+})
