@@ -1,7 +1,7 @@
 /** What all paths have in common, and the endpoints beside the keys: docs/rules/etcd-v2.md §1.1, §1.2, §3. */
 import { describe, expect, it } from 'vitest'
 import type { LogLevel } from '../src/http/local-log.ts'
-import { createTestApi } from './test-api.ts'
+import { createTestApi, type TestApi } from './test-api.ts'
 
 const plainError = { 'Content-Type': 'text/plain; charset=utf-8', 'X-Content-Type-Options': 'nosniff' }
 
@@ -354,4 +354,18 @@ describe('/metrics', () => {
     await new Promise(setImmediate)
     expect(exchange.answer?.status).toBe(500)
   })
+})
+
+it.each<[string, (api: TestApi) => void, string]>([
+  ['has no leader', ({ replica }) => Object.assign(replica, { leaderId: undefined }), 'etcdserver: no leader'],
+  ['cannot confirm a read', ({ replica }) => Object.assign(replica, { failure: 'timeout' }), 'timeout'],
+  ['gets no answer to a read', ({ replica }) => Object.assign(replica, { held: [] }), 'etcdserver: request timed out'],
+])('a member that %s is live, but not ready', async (_, impair, reason) => {
+  const api = createTestApi()
+  impair(api)
+  const [live, ready] = [api.send('GET /livez'), api.send('GET /readyz')]
+  api.fireTimers()
+  await new Promise(setImmediate)
+  expect([live.answer?.status, ready.answer?.status]).toEqual([200, 503])
+  expect(ready.answer?.body).toContain(`[-]linearizable_read failed: ${reason}\n`)
 })
