@@ -238,7 +238,7 @@ describe('a configuration', () => {
       }),
   )
 
-  it.each([
+  it.each<[string, string]>([
     [`${peersAt(secure)} --peer-cert-allowed-cn a`, 'need -peer-client-cert-auth'],
     [`${peersAt(plain)} --peer-trusted-ca-file a --peer-cert-allowed-hostname a`, 'need -peer-client-cert-auth'],
     [`${clientsAt(secure)} --client-cert-allowed-hostname a`, 'needs -client-cert-auth'],
@@ -257,6 +257,21 @@ describe('a configuration', () => {
       '--listen-client-urls http://a:1,https://a:1 --advertise-client-urls http://a:1 --auto-tls --client-cert-auth --trusted-ca-file c',
       'which serves http too',
     ],
+    ...['--client-crl-file r', '--client-cert-allowed-hostname a', '--client-cert-auth'].map(
+      (flag): [string, string] => [
+        `${clientsAt('http://a:1,https://a:1')} --trusted-ca-file a ${flag}`,
+        'which serves http too',
+      ],
+    ),
+    [`${clientsAt(plain)} --ca-file a --client-cert-allowed-hostname a`, 'and an https URL'],
+    ...['cert', 'key'].flatMap((half): [string, string][] => [
+      [`${urls.join(' ')} --auto-tls --${half}-file f`, 'needs -cert-file and -key-file'],
+      [
+        `--listen-peer-urls ${secure} --peer-auto-tls --peer-${half}-file f`,
+        'needs -peer-cert-file and -peer-key-file',
+      ],
+    ]),
+    ['--tls-min-version TLS1.3 --cipher-suites TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256', 'selects those of TLS1.2'],
     ['--metrics all', 'must be basic or extensive'],
     ['--v2-deprecation write-only --enable-v2', 'mutually exclusive'],
     ['--peer-client-cert-file a', 'must be given together'],
