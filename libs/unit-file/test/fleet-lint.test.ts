@@ -222,3 +222,11 @@ it.each([
 ])('the time zone of OnCalendar=%s is named if it is at fault', (value, expected) => {
   expect(found('UF027', [unit('a.timer', '[Timer]', `OnCalendar=${value}`)])).toEqual(expected)
 })
+
+it('UF036: each usual name of a password is reported in Environment=', () => {
+  const names = 'DB_PASSWORD PASSWD PASSPHRASE JWT_SECRET api_token APIKEY API_KEY PRIVATE_KEY AWS_ACCESS_KEY'.split(
+    ' ',
+  )
+  const file = unit('a.service', '[Service]', ...names.map((name) => `Environment=${name}=sesame`))
+  expect(found('UF036', [file]).map((finding) => finding.split(' ')[2])).toEqual(names)
+})

@@ -18,3 +18,27 @@ it('the containers with a fixed name are killed with their unit', () => {
   const lines = 'ExecStartPre=/bin/podman run image\nExecStart=/bin/podman run --name db-%i image'
   expect(read(lines)?.containers).toEqual([{ client: '/bin/podman', name: 'db-1' }])
 })
+
+it.each([
+  ['ExecStartPre=/bin/docker run -d --name db image', '/bin/docker'],
+  ['ExecStartPost=-nerdctl run --name=db image', 'nerdctl'],
+  ['ExecStart=/bin/podman run \\\n  --name db image', '/bin/podman'],
+  [`ExecStart=/bin/sh -c 'exec docker container run --name %p image'`, 'docker'],
+])('the container of %j is killed with its unit', (line, client) =>
+  expect(read(line)?.containers).toEqual([{ client, name: 'db' }]),
+)
+
+it('every container of a unit is killed', () => {
+  const lines = 'ExecStartPre=docker run -d --name a image\nExecStart=docker run --name db.b_1 image'
+  expect(read(lines)?.containers.map(({ name }) => name)).toEqual(['a', 'db.b_1'])
+})
+
+it.each<[string, boolean]>([
+  ...['true', 'yes', '1', 'on', 't', 'True', 'YES', '"true"', 'false\nAtMostOne=true'].map(
+    (value): [string, boolean] => [value, true],
+  ),
+  ['no', false],
+  ['true\nAtMostOne=false', false],
+])('AtMostOne=%j fences the unit: %s', (value, isFenced) =>
+  expect(readAtMostOneFromText('db.service', `[X-Fleet]\nAtMostOne=${value}\n`) !== undefined).toBe(isFenced),
+)

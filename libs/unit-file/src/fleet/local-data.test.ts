@@ -2,8 +2,9 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { lintUnits } from '../lint/lint.ts'
-import { dataKey, dataName } from './data-places.ts'
+import { dataKey, dataName, findKeysFollowedByRoot, findSharedInstanceData } from './data-places.ts'
 import { describeUnit } from './describe-unit.ts'
+import { findMentionedDataKeys } from './host-paths.ts'
 import { findLocalData } from './local-data.ts'
 import { readOptionsOrEmpty } from './read-options.ts'
 
@@ -212,4 +213,94 @@ it.each([
     { path: 'sticky.service', text: '[Service]\nExecStart=/bin/a\n[X-Fleet]\nSticky=yes\n' },
   ])
   expect(findings.filter(({ id }) => id === 'UF131').map(({ range }) => range.start.line)).toEqual(isWarned ? [3] : [])
+})
+
+it.each(['ExecStartPre', 'ExecStart', 'ExecStartPost', 'ExecStop', 'ExecStopPost'])(
+  'a volume that %s= mounts is data',
+  (key) => expect(dataOf(`${key}=docker run -v db:/data db:1`)).toEqual(['volume db']),
+)
+
+it.each([
+  ...['up', 'run a', 'create', 'start', 'restart'].map((verb) => [`ExecStart=docker compose ${verb}`, 'compose']),
+  ['ExecStart=-docker-compose up', 'compose'],
+  [script('podman-compose up;sleep 9'), 'compose'],
+  ['ExecStart=docker stack up -c a.yaml shop', 'stack'],
+  ['ExecStart=podman container start -a db', 'container'],
+  [run('--volumes-from db:rw'), 'db'],
+  ...['create -v a:/a db', 'stack deploy a', 'kube play a'].map((words) => [script(`$ENGINE ${words}`), '$ENGINE']),
+  ...['export DIR=/b;', 'source /etc/db;', 'true && DIR=/b;'].map((start) => [
+    `Environment=DIR=/run\n${script(`${start} docker run -v $DIR:/a db`)}`,
+    '$DIR',
+  ]),
+])('%j has the unnamed data %s', (lines = '', word) =>
+  expect(resolved('db.service', lines).unnamed.map(({ name }) => name)).toEqual([`unnamed:${word}`]),
+)
+
+it.each([
+  ...['a&&', 'a||', '(', 'echo `'].map((before) => script(`${before}nerdctl run -v db:/a db:1`)),
+  ...['-dv db:/a', '-v db:/a:rw,rprivate', '-v db:/a:Z,U'].map(run),
+  ...['readonly=false', 'ro=0', 'rw=true', 'volume-nocopy'].map((option) => run(`--mount src=db,dst=/a,${option}`)),
+  run(`--mount 'type=volume,"source=db",dst=/a'`),
+  'ExecStart=docker --host unix:///a container run -v db:/a db:1',
+])('%j writes to the volume db', (lines) => expect(dataOf(lines)).toEqual(['volume db']))
+
+it('a path that only resembles one of the system is data', () => {
+  const paths = [
+    ...['/etc/ssl/private', '/etc/pki/a', '/etc/hosts.d', '/etc/grouper', '/usr/local/a', '/usr/share/nginx'],
+    ...['/library', '/bindings', '/bootstrap', '/var/lib/dbus2', '/var/lib/docker/volumes/a', '/var/lib/containers/a'],
+    ...['/devel', '/process', '/var/runner', '/var/locker', '/srv/tmp', '/srv/run', '/srv/lib', '/srv/a.sock/data'],
+  ]
+  expect(paths.filter((path) => dataOf(run(`-v ${path}:/a`)).length === 0)).toEqual([])
+})
+
+it.each([
+  ['/var/lib/containers/storage/volumes/db/_data', 'volume:db'],
+  ['/var/lib/containers/storage/volumes/db/_data/wal', 'volume:db/wal'],
+  ['/var/lib/docker/volumes/db', 'volume:db'],
+  ['/var/lib/private/db/wal', 'state:db/wal'],
+  ['/srv/var/lib/db', 'path:/srv/var/lib/db'],
+])('the path %s is the data %s', (path, key) => expect(dataKey({ kind: 'path', path })).toBe(key))
+
+it.each(
+  [
+    ...['BindPaths', 'BindReadOnlyPaths', 'ReadOnlyPaths', 'ReadWritePaths', 'ReadOnlyDirectories'],
+    ...['ReadWriteDirectories', 'RootDirectory', 'RootImage', 'MountImages', 'ExtensionImages', 'ExtensionDirectories'],
+    ...['EnvironmentFile', 'OpenFile', 'ListenStream', 'ListenFIFO', 'CreateHostPath'],
+  ]
+    .map((key) => `${key}=`)
+    .concat(
+      ...['LoadCredential=key:', 'LoadCredentialEncrypted=key:'],
+      ...['StandardInput=file:', 'StandardOutput=truncate:', 'StandardError=append:'],
+      ...['ExecStop=+rm ', 'ExecReload=!rm ', 'ExecStartPost=-+rm ', 'ExecCondition=:!!test -e '],
+    ),
+)('root follows a link at the path of %s', (start) => {
+  // A log directory is no data, so only the key itself can name it.
+  const options = readOptionsOrEmpty(`[Service]\n${start}/var/log/a/link\n`)
+  expect(findKeysFollowedByRoot('a.service', options)).toEqual(['path:/var/log/a/link'])
+})
+
+it.each([
+  ['-v db:/a:ro', 'volume:db'],
+  ['--mount type=volume,source=db,target=/a,ro', 'volume:db'],
+  ['--mount src=db,dst=/a', 'volume:db'],
+  ['--volume=/srv/db:/a:ro', 'path:/srv/db'],
+  ['--env-file /var/lib/db/env', 'state:db/env'],
+])('a container with %s uses the data %s', (flags, key) =>
+  expect(findMentionedDataKeys(readOptionsOrEmpty(`[Service]\n${run(flags)}\n`))).toContain(key),
+)
+
+it.each([
+  ['StateDirectory=q', '', ['state:q']],
+  ['StateDirectory=q-%i q', '', ['state:q']],
+  ['ReadWritePaths=/srv/%p', '', ['path:/srv/q']],
+  [run('-v q:/a'), 'Conflicts=other@*.service', ['volume:q']],
+  ['StateDirectory=q\nType=notify', 'Sticky=yes', ['state:q']],
+  ['StateDirectory=q/%i', '', []],
+  ['StateDirectory=q\nType=oneshot', '', []],
+  ['StateDirectory=q', 'Conflicts=%p@*', []],
+  ['StateDirectory=q', 'Global=true', []],
+  ['StateDirectory=q', 'Sticky=no', []],
+])('the instances of a template with %j and %j would both write %j', (lines, fleet, keys) => {
+  const options = readOptionsOrEmpty(`[Service]\n${lines}\n[X-Fleet]\n${fleet}\n`)
+  expect(findSharedInstanceData('q@.service', options).map(({ key }) => key)).toEqual(keys)
 })

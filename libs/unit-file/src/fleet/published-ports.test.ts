@@ -21,3 +21,8 @@ it.each([
 ])('%s publishes %j', (value, ports) => {
   expect(findPublishedPorts('web@8080.service', [{ section: 'Service', name: 'ExecStart', value }])).toEqual(ports)
 })
+
+it.each(['ExecStartPre', 'ExecStart', 'ExecStartPost'])('a container of %s= publishes its ports', (name) => {
+  const value = 'nerdctl run --network back \\\n  -p=80:80 nginx'
+  expect(findPublishedPorts('web.service', [{ section: 'Service', name, value }])).toEqual(['80/tcp'])
+})

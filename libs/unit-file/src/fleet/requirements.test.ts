@@ -195,6 +195,9 @@ it.each([
   ['a.timer', 'OnUnitActiveSec=10\n[Unit]\nWants=b.service', true],
   ['a.timer', 'OnUnitActiveSec=10\nOnBootSec=10', false],
   ['a.timer', 'OnUnitActiveSec=10\nUnit=b.service\n[Unit]\nRequires=c.service \\\n  b.service', false],
+  ['a.timer', 'OnUnitInactiveSec=10\nOnUnitActiveSec=20\n[Unit]\nAfter=a.service', true],
+  ['a.timer', 'OnUnitActiveSec=10\nOnStartupSec=10', false],
+  ['a.timer', 'OnUnitActiveSec=10\n[Unit]\nBindsTo=a.service', false],
   ['a@.timer', 'OnUnitActiveSec=10\n[Unit]\nWants=%p@%i.service', false],
   ['a@1.timer', 'OnUnitActiveSec=10\n[Unit]\nWants=%N.service', false],
 ])('%s with %j has no first run, so that start and the API refuse it: %s', (name, lines, isRefused) => {
@@ -202,4 +205,36 @@ it.each([
     expect(check(name, [{ path: name, text: `[Timer]\n${lines}\n` }])).toMatchObject(
       isRefused ? { error: { place: { line: 2 }, remedy: 'add OnActiveSec=10 for the first run' } } : { ok: true },
     )
+})
+
+it.each([
+  ...['a;', 'a &', 'a |', 'a ||', '(', 'if a; then', 'if a; then b; else', 'while a; do'].map(
+    (before) => `/bin/sh -c '${before} su db'`,
+  ),
+  ...['+', '!', '@', ':', '-+'].map((prefix) => `${prefix}/bin/su db`),
+  '"/usr/bin/su" db',
+  '/bin/sh -c \\\n  "su db"',
+])('AtMostOne= refuses the session of ExecStart=%s', (value) => {
+  const option = { section: 'Service', name: 'ExecStart', value }
+  expect(checkRequirements('x.service', [option, ...xFleet(['AtMostOne', 'yes'])])).toMatchObject([
+    { severity: 'error', option },
+  ])
+})
+
+it.each(['ture', 'y', 'true # the database'])('AtMostOne=%s is refused, and does not count as false', (value) =>
+  expect(checkRequirements('x.service', xFleet(['AtMostOne', value]))).toMatchObject([{ severity: 'error' }]),
+)
+
+it.each([
+  ['X-ConditionMachineID', 'MachineID', 'ffffffff'],
+  ['X-ConditionMachineBootID', 'MachineID', 'ffffffff'],
+  ['X-ConditionMachineOf', 'MachineOf', 'a.service %p.socket'],
+  ['X-ConditionMachineMetadata', 'MachineMetadata', 'a=1 b=2'],
+  ['X-Conflicts', 'Conflicts', '"a.service" %p@*'],
+])('%s= is read and checked as %s=', (old, key, value) => {
+  const meaningOf = (name: string) => [
+    readRequirements('x.service', xFleet([name, value])),
+    checkRequirements('x.service', xFleet([name, 'wrong'])).map(({ kind }) => kind),
+  ]
+  expect(meaningOf(old)).toEqual(meaningOf(key))
 })

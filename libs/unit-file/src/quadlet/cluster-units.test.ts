@@ -1,6 +1,9 @@
 import { expect, it } from 'vitest'
+import { readOptionsOrEmpty } from '../fleet/read-options.ts'
 import { buildClusterUnits, type QuadletFileSet, translateQuadletSet } from './cluster-units.ts'
+import { findResourceUsers } from './existing-units.ts'
 import type { LocalFile } from './files-unit.ts'
+import { createPrivacyRule } from './private-paths.ts'
 import { holdsPrivateKey, shippedOwner } from './shipping-rules.ts'
 
 const shop = {
@@ -134,7 +137,11 @@ it.each([
   ['Yaml=a.yaml', 'volumes: [{ name: a, persistentVolumeClaim: { claimName: a } }]', true],
   ['Yaml=a.yaml', 'volumes:\n- name: a\n  hostPath:\n    path: /srv/a', true],
   ['Yaml=a.yaml', '# no hostPath\nvolumes: [{ name: a, emptyDir: {} }]', false],
+  ['Yaml=a.yaml', 'kind: StatefulSet\nspec: { volumeClaimTemplates: [] }', true],
+  ['Yaml=a.yaml', 'kind: PersistentVolumeClaim', true],
   ['Yaml=/srv/a.yaml', '', true],
+  ['Yaml=%S/b.yaml\nConfigMap=a.yaml', 'kind: ConfigMap', true],
+  ['Yaml=https://a.org/b.yaml\nConfigMap=a.yaml', 'kind: ConfigMap', true],
   ['Yaml=/srv/b.yaml\nConfigMap=a.yaml', 'kind: ConfigMap', true],
   ['Yaml=a.yaml\n[X-Fleet]\nSticky=no', 'kind: PersistentVolumeClaim', false],
 ])('containers: a .kube file with %j and the YAML %j is sticky: %s', (lines, yaml, isSticky) => {
@@ -224,3 +231,55 @@ it.each([
   `-----BEGIN RSA ${'PRIVATE'} KEY-----\r\nProc-Type: 4,ENCRYPTED`,
   `{"private_key": "-----BEGIN ${'PRIVATE'} KEY-----\\nMIIE"}`,
 ])('containers: %j is a private key', (text) => expect(holdsPrivateKey(Buffer.from(text))).toBe(true))
+
+const nginx = '[Container]\nImage=docker.io/library/nginx\n'
+
+it.each(['Requires', 'Requisite', 'BindsTo', 'Wants', 'Upholds'])('containers: a single file brings its %s=', (key) => {
+  const files = { 'a.container': `[Unit]\n${key}=other.service b.service\n${nginx}`, 'b.container': nginx }
+  expect(translateQuadletSet(setOf(files, 'a.container')).services.map(({ name }) => name)).toContain('b.service')
+})
+
+it.each(['MachineID=ffffffff', 'MachineOf=c.service', 'Replaces=c.service', 'AtMostOne=true'])(
+  'containers: a unit with %s is not made global by its neighbour',
+  (line) => {
+    const files = { 'a.container': `${nginx}[X-Fleet]\nGlobal=true\n`, 'b.container': `${nginx}[X-Fleet]\n${line}\n` }
+    expect(buildClusterUnits(translateQuadletSet(setOf(files)), new Map())).toMatchObject({
+      units: [],
+      problems: [{ severity: 'error', path: 'b.container', line: 4 }],
+    })
+  },
+)
+
+it.each([
+  ['podman network create n', 'Wants=owner.service', '', true],
+  ['podman volume create db', 'Wants=owner.service', '', true],
+  ['podman image pull db', 'Wants=owner.service', '', true],
+  ['podman run -v db:/a db', 'MachineOf=owner.service', '-v db:/a:ro', true],
+  ['podman run -v /srv/db:/a db', 'MachineOf=owner.service', '-v /srv/db/dumps:/a:ro', true],
+  ['podman run -v /srv/db:/a db', 'MachineOf=owner.service', '-v /srv/db2:/a', false],
+  ['podman run db', 'Wants=owner.service', '', false],
+])('containers: a unit with %j is in use by one with %s %s: %s', (command, line, flags, isUsed) => {
+  const section = line.startsWith('Wants') ? 'Unit' : 'X-Fleet'
+  const cluster = new Map([
+    ['owner.service', readOptionsOrEmpty(`[Service]\nExecStart=${command}\n`)],
+    ['user.service', readOptionsOrEmpty(`[${section}]\n${line}\n[Service]\nExecStart=podman run ${flags} web\n`)],
+  ])
+  expect(findResourceUsers(cluster, ['owner.service']).has('owner.service')).toBe(isUsed)
+})
+
+it.each<[string, Readonly<Record<string, string>>, string?]>([
+  ['a virtual environment', { 'd/a/pyvenv.cfg': '' }],
+  ['a cache', { 'd/a/CACHEDIR.TAG': '' }],
+  ['a link to a Compose file', {}, 'compose.yml'],
+  ['a link into a hidden directory', {}, 'other/.aws/config'],
+  ['a link into a cache', { 'target/CACHEDIR.TAG': '' }, 'target/a'],
+])('containers: %s does not travel with its directory', (_, files, realPath) => {
+  const kindOf = (path: string) =>
+    Object.keys(files).some((each) => each.startsWith(`${path}/`)) ? 'directory' : 'file'
+  const get = (path: string) =>
+    path in files || ['d/a', 'd/b', 'target'].includes(path)
+      ? { kind: kindOf(path), realPath: path === 'd/a' ? realPath : undefined }
+      : undefined
+  const isPrivate = createPrivacyRule({ get })
+  expect([isPrivate('d/a', 'd'), isPrivate('d/b', 'd')]).toEqual([true, false])
+})

@@ -20,3 +20,12 @@ it('the image is the first word that is neither an option nor its value', () =>
   expect(
     findContainerRunCommands('/usr/bin/docker run -p 80:80 --name web nginx:1 -g x').map(({ image }) => image),
   ).toEqual(['nginx:1']))
+
+it('a flag without a value does not hide the image or the next option', () => {
+  const flags =
+    `--rm --detach --interactive --tty --init --privileged --read-only --no-healthcheck --sig-proxy --replace
+    --quiet --oom-kill-disable --publish-all --tls-verify --rmi --rootfs --env-host --http-proxy --no-hosts --no-hostname
+    --passwd --read-only-tmpfs --unsetenv-all --disable-content-trust --use-api-socket -d -i -t -P -q -dit`.split(/\s+/)
+  const imageAfter = (flag: string) => findContainerRunCommands(`podman run ${flag} --name db db:1 serve`)[0]?.image
+  expect(flags.filter((flag) => imageAfter(flag) !== 'db:1')).toEqual([])
+})

@@ -57,3 +57,13 @@ it.each(['DOCKER_PASSWORD', 'USER', 'CONTAINER_TOKEN', 'LISTEN_ADDRESS', 'SSL_CE
   '%s is accepted, because only the container reads it',
   (target) => expect(problemsWith(target)).toEqual([]),
 )
+
+it('no variable that podman, Go or systemd reads can be the target of a secret', () => {
+  const targets = `PATH HOME TMPDIR LD_LIBRARY_PATH XDG_RUNTIME_DIR DBUS_SESSION_BUS_ADDRESS NOTIFY_SOCKET LISTEN_PID
+    LISTEN_PIDFDID LISTEN_FDS LISTEN_FDNAMES GODEBUG GOGC GOMAXPROCS GOMEMLIMIT GOTRACEBACK SSL_CERT_FILE SSL_CERT_DIR
+    HTTP_PROXY FTP_PROXY NO_PROXY ALL_PROXY http_proxy https_proxy ftp_proxy all_proxy PODMAN_USERNS BUILDAH_ISOLATION
+    CONTAINERS_CONF _CONTAINERS_ROOTLESS_UID CONTAINER_CONNECTION CONTAINER_SSHKEY CONTAINER_PASSPHRASE CONTAINER_PROXY
+    CONTAINER_TLS_CA STORAGE_DRIVER STORAGE_OPTS REGISTRY_AUTH_FILE DOCKER_HOST DOCKER_CERT_PATH DOCKER_TLS_VERIFY
+    PORT_HTTP FLEET_FILES`.split(/\s+/)
+  expect(targets.filter((target) => problemsWith(target).length === 0)).toEqual([])
+})
