@@ -92,6 +92,8 @@ it.each([
   ['ExecStart=docker run $OPTIONS $IMAGE', ['unnamed:$OPTIONS']],
   [script('docker run --rm ${IMAGE} > /dev/null'), []],
   [script('docker run $(cat /etc/options) db'), ['unnamed:$(cat']],
+  [script('docker run `cat /etc/options` db'), ['unnamed:`cat']],
+  [script('docker run -h `hostname` -v /srv/`hostname`:/a db'), ['unnamed:/srv/`hostname`']],
   [script('docker run ${OPTIONS:-} db'), ['unnamed:${OPTIONS:-}']],
   [script('docker run -v ${DIR:-/srv}:/a -v ${CONFIG:-/etc/db}:/b:ro db'), ['unnamed:${DIR:-/srv}']],
   [script('cd /srv;docker run -v a:/a db'), ['volume:a']],

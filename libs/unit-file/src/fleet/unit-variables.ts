@@ -31,7 +31,7 @@ export function readVariables(options: readonly UnitOption[]): UnitVariables {
     serviceValues(options, 'EnvironmentFile').length > 0 ||
     commandKeys.some((key) => serviceValues(options, key).some(({ value }) => mayAssign(value, name)))
   const isKnown = (text: string): boolean =>
-    !expand(text).includes('$') &&
+    !/[$`]/.test(expand(text)) &&
     ![...text.matchAll(variablePattern)].some(([, braced, bare = '']) => mayBeOverridden(braced ?? bare))
   return { expand, isKnown }
 }
