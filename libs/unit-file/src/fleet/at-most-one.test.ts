@@ -21,6 +21,8 @@ it('the containers with a fixed name are killed with their unit', () => {
 
 it.each([
   ['ExecStartPre=/bin/docker run -d --name db image', '/bin/docker'],
+  ['ExecStartPre=docker create --name db image\nExecStart=docker start -a db', 'docker'],
+  ['ExecStartPre=podman pod create --name shop\nExecStart=podman run --pod shop --name db image', 'podman'],
   ['ExecStartPost=-nerdctl run --name=db image', 'nerdctl'],
   ['ExecStart=/bin/podman run \\\n  --name db image', '/bin/podman'],
   [`ExecStart=/bin/sh -c 'exec docker container run --name %p image'`, 'docker'],

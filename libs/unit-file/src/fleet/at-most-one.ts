@@ -27,7 +27,9 @@ export function readAtMostOne(unitName: string, options: readonly UnitOption[]):
     graceMs: stopTimeoutToGraceMs(timeout?.value ?? '') ?? defaultGraceMs,
     containers: service
       .filter(({ name }) => name.startsWith('ExecStart'))
-      .flatMap(({ value }) => findContainerRunCommands(value.replace(/\\\n/g, ' ')))
+      // A pod has a `--name` too, but is no container.
+      .map(({ value }) => value.replaceAll('\\\n', ' ').replace(/\spod\s+create\s/g, ' pod '))
+      .flatMap((command) => findContainerRunCommands(command, ['run', 'create']))
       .flatMap((run) => findNamedContainer(unitName, run) ?? []),
   }
 }
