@@ -150,3 +150,34 @@ it('a value of .env in dockerfile_inline is refused', () =>
   expect(convert('services: {a: {build: {dockerfile_inline: "FROM $A"}}}', { '.env': 'A=a' }).errors).toEqual([
     expect.stringContaining('pass them with args'),
   ]))
+
+it.each(['.env', '.env.production', 'prod.env'])(
+  'a mount of the env file %s is a secret, although no key reads it',
+  (name) => {
+    const { conversion } = convert(`services: {a: {image: a, volumes: ["./d/${name}:/e:ro"]}}`, {
+      [`d/${name}`]: 'A=1',
+    })
+    expect([conversion?.shipped, conversion?.secrets.size]).toEqual([[], 1])
+  },
+)
+
+it.each(['d/vars', 'd/pw', 'd/.env.local'])('an exception of .dockerignore does not let %s travel', (path) => {
+  const yaml = 'services: {a: {build: ., env_file: d/vars}}\nsecrets: {s: {file: d/pw}}'
+  const files = { Dockerfile: '', '.dockerignore': `!${path}`, 'd/vars': '', 'd/pw': '', 'd/.env.local': 'A=1' }
+  expect(convert(yaml, files).conversion?.shipped).toEqual(['', '.dockerignore', 'Dockerfile', 'd'])
+})
+
+it.each([
+  ['a private Dockerfile outside the context', 'build: {context: d, dockerfile: ../e/a}'],
+  ['a private file of a saved image', 'image: "oci:./e"'],
+])('%s is refused', (_, service) =>
+  expect(
+    convert(`services: {a: {${service}}}`, { 'd/a': '', 'e/a': '' }, { entries: { 'e/a': { privateAt: 'e' } } }).errors,
+  ).toEqual([expect.stringContaining('./e/a is private')]),
+)
+
+it('a link does not bring back a file that .dockerignore excludes', () => {
+  const files = { '.dockerignore': 'app/main.js', link: 'a' }
+  const shipped = shippedBy('build: .', files, { entries: { link: { realPath: 'app/main.js' } } }).files
+  expect(shipped).toEqual(['.dockerignore', 'Dockerfile', 'local.json', 'schema.sql'])
+})

@@ -755,3 +755,89 @@ it('aliases cannot make more than 500 services', () => {
   const yaml = `x-a: &a {image: a}\nservices: {${Array.from({ length: 501 }, (_, at) => `s${at}: *a`)}}`
   expect(convert(yaml).errors).toEqual([expect.stringContaining('more than 500 services')])
 })
+
+describe('a renamed directory is refused', () => {
+  const yaml = (keys: string) => `services: {db: {${keys}}, web: {image: web}}\nvolumes: {data: }`
+  const cluster = unitsOf(convert(yaml('image: "a.org/db:1", volumes: ["data:/d"]')).conversion)
+
+  it.each([
+    'image: "a.org/db:2", volumes: ["data:/d"]',
+    'image: "b.org/me/db@sha256:00", volumes: ["data:/d"]',
+    'build: ., volumes: ["data:/d"]',
+    'image: db, volumes: ["./d:/d"]',
+    'image: db, volumes: ["/etc/a:/a:ro", /d]',
+  ])('also if its service now has %s', (keys) =>
+    expect(convert(yaml(keys), { Dockerfile: '' }, { cluster, directoryName: 'shop-main' }).errors).toEqual([
+      expect.stringContaining('would not find its data'),
+    ]),
+  )
+})
+
+it.each([
+  ['data:/d', 'data: {driver_opts: {type: nfs, device: ":/a"}}'],
+  ['data:/d', 'data: {driver_opts: {type: none, o: bind, device: ./d}}'],
+  ['data:/d', 'data: {external: true}'],
+  ['{type: volume, source: data, target: /d, volume: {subpath: a}}', 'data: '],
+  ['"/etc/a:/a:ro", "~/d:/d"', 'data: '],
+])('replicas may not share the mounts %s with %s', (mounts, volume) =>
+  expect(convert(`${withKeys(`volumes: [${mounts}]`, 'scale: 2')}volumes: {${volume}}`).errors).toEqual([
+    expect.stringContaining('all replicas would write'),
+  ]),
+)
+
+it.each([
+  ['{external: {name: old}}', 'old'],
+  ['{external: true, name: old}', 'old'],
+  ['{external: false}', 'shop_data'],
+])('the volume data: %s is called %s, as under Compose', (definition, name) =>
+  expect(
+    convert(`${withKeys('volumes: [data:/d]')}volumes: {data: ${definition}}`).lines('shop-a.container'),
+  ).toContain(`Volume=${name}:/d`),
+)
+
+it('a volume with options keeps its name and gets every option', () => {
+  const volumes = 'volumes: {data: {driver_opts: {type: nfs, device: ":/a", o: addr=nas}}}'
+  const { lines } = convert(withKeys('volumes: [data:/d]') + volumes)
+  expect(lines('shop-a.container')).toContain('Volume=shop-data.volume:/d')
+  expect(lines('shop-data.volume').slice(1, -1)).toEqual([
+    'VolumeName=shop_data',
+    ...['type=nfs', 'device=:/a', 'o=addr=nas'].map((option) => `PodmanArgs=--opt ${option}`),
+  ])
+})
+
+it.each([
+  ['a check of its own', '{image: b, healthcheck: {test: check}, depends_on: {c: {condition: service_healthy}}}', 'c'],
+  [
+    'a dependency in between',
+    '{image: b, depends_on: [d]}\n  d: {image: d, depends_on: {c: {condition: service_healthy}}}',
+    'c',
+  ],
+  ['replicas', '{image: b, healthcheck: {test: check}, scale: 2}', 'b@'],
+])('a service whose dependency has %s waits for it on any machine', (_, b, awaited) =>
+  expect(convert(`${withKeys('depends_on: [b]')}  c: {image: c}\n  b: ${b}`).lines('shop-a.container')).toContain(
+    `StartAfter=shop-${awaited}.service`,
+  ),
+)
+
+it('a migration does not run again whenever a service that only depends on it starts', () => {
+  const others = '  b: {image: b}\n  c: {image: c, depends_on: {b: {condition: service_completed_successfully}}}'
+  const lines = convert(withKeys('depends_on: [b]') + others).lines('shop-a.container')
+  expect(lines.filter((line) => line.endsWith('=shop-b.service'))).toEqual(['StartAfter=shop-b.service'])
+})
+
+it.each(['{disable: true}', '{test: [NONE]}'])(
+  'a service with the healthcheck %s cannot be awaited as healthy',
+  (check) =>
+    expect(
+      convert(`${withKeys(`healthcheck: ${check}`)}  b: {image: b, depends_on: {a: {condition: service_healthy}}}`)
+        .errors,
+    ).toEqual([expect.stringContaining('the health check of a is disabled')]),
+)
+
+it.each([
+  ['ports: ["127.0.0.1:81:80", 53/udp]', ['127.0.0.1:81:80', '53/udp']],
+  ['x-fleet: {Domain: "a.org:80"}', ['80']],
+  ['network_mode: host', ['all ports']],
+])('a service with %s is listed as opening %j', (keys, ports) =>
+  expect(convert(withKeys(keys)).conversion?.publishedPorts.map(({ port }) => port)).toEqual(ports),
+)

@@ -228,3 +228,58 @@ it("names that systemd refuses, or that would configure podman, go to podman's o
     expect.stringContaining('discovery.type from a file that cannot contain a newline'),
   )
 })
+
+it.each([
+  ...['SECRET_KEY_BASE', 'RAILS_KEY_BASE', 'KEY2', 'SIGNING_KEY_1', 'PW', 'PW2', 'PRIVATEKEY_A', 'ACCESSKEY_A'],
+  ...['db.pw', 'db-pw', 'API_KEY_A', 'BASICAUTH_USERS', 'PASSWORD_FILE_B', 'URL_TOKEN'],
+])('a literal value of the label %s is in no file', (name) =>
+  expect(textOf(convert(service({ labels: { [name]: 'sesame' } })))).toContain(`${name}=\${COMPOSE_WORD_LITERAL}`),
+)
+
+it.each([
+  ...['123456', 'nothing', 'true1', '10'].map((value) => ({ PASSWORD: value })),
+  { A: `mysql -p"sesame"` },
+  { A: `redis-cli -a 'sesame'` },
+  { A: `serve --token="sesame"` },
+  { A: 'serve --PASSWORD sesame' },
+])('the variable %j is a secret', (environment) =>
+  expect(convert(service({ environment })).conversion?.secrets.has('a.env')).toBe(true),
+)
+
+it.each<[string, object, object?]>([
+  ['the words of an entrypoint', { entrypoint: ['serve', '--password', 'sesame'] }],
+  ['a command with a variable too', { command: ['sh', '-c', 'serve $HOST --password sesame'] }],
+  ['a label with a variable too', { labels: { a: 'redis://:sesame@$HOST' } }],
+  ['an annotation', { annotations: { token: 'sesame' } }],
+  ['a sysctl', { sysctls: { a: '$PASSWORD' } }],
+  ['a security option', { security_opt: ['a=$PASSWORD'] }],
+  ['a build argument', { image: undefined, build: { args: { NPM_TOKEN: 'sesame' } } }],
+  ['a build argument for a proxy', { image: undefined, build: { args: { http_proxy: 'http://a:sesame@b' } } }],
+  ['the label of a build', { image: undefined, build: { labels: { token: 'sesame' } } }],
+  ['the label of a network', {}, { networks: { default: { labels: { token: 'sesame' } } } }],
+  ['the label of a volume', { volumes: ['v:/v'] }, { volumes: { v: { labels: { token: 'sesame' } } } }],
+  [
+    "a volume's options, from .env",
+    { volumes: ['v:/v'] },
+    { volumes: { v: { driver_opts: { o: 'password=$VALUE' } } } },
+  ],
+  ['a config that is named like one', { configs: ['token'] }, { configs: { token: { content: 'sesame' } } }],
+  ['the content of a secret', { secrets: ['s'] }, { secrets: { s: { content: 'sesame' } } }],
+])('a password in %s stays out of all files', (_, keys, top = {}) => {
+  const files = { '.env': 'HOST=db\nVALUE=sesame\nPASSWORD=sesame', Dockerfile: 'FROM scratch' }
+  const converted = convert({ ...service(keys), ...top }, files)
+  expect([...(converted.conversion?.secrets.keys() ?? [])].map(converted.secret).join()).toContain('sesame')
+  expect(textOf(converted)).not.toContain('sesame')
+})
+
+it.each<[string, object, object?]>([
+  ['a command', { command: ['serve', '-$A-'] }],
+  ['an entrypoint', { entrypoint: ['-$A-'] }],
+  ['a label', { labels: { a: '-$A-' } }],
+  ['a variable of .env that is made of it', { environment: { X: '$B' } }],
+  ["a variable in podman's file", { environment: { 'a.b': '-$A-' } }],
+  ['a mounted .env', { volumes: ['./.env:/app/.env:ro'] }],
+  ['a config', { configs: ['c'] }, { configs: { c: { content: '-$A-' } } }],
+])('a value of .env that reaches the container in %s is given to the agent to mask', (_, keys, top = {}) =>
+  expect(convert({ ...service(keys), ...top }, { '.env': 'A=sesame\nB=<$A>' }).secret('a.env')).toContain('="sesame"'),
+)
