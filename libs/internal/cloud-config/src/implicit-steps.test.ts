@@ -19,6 +19,10 @@ it.each([
   'users: [{name: core, groups: [sudo]}]',
   'write_files: [{path: /home/core/ca.crt}]',
   'write_files: [{path: /a, owner: "root:core"}]',
+  'write_files: [{path: /a, owner: core}]',
+  'write_files: [{path: /a, owner: "core:root"}]',
+  'coreos: {units: [{name: a.service, content: "[Service]\\nGroup=core\\nExecStart=/bin/true"}]}',
+  'coreos: {units: [{name: a.socket, content: "[Socket]\\nSocketUser = core\\nListenStream=/a"}]}',
   'coreos: {units: [{name: a.service, content: "[Service]\\nUser=core\\nExecStart=/bin/true"}]}',
 ])('core is added with the rights that it has on CoreOS: %s', (lines) => {
   const [rule, user] = adapt(lines).steps
@@ -165,4 +169,55 @@ ExecStart=/opt/bin/fetched`
   ]
   const { steps } = adapt(JSON.stringify({ write_files: [{ path: '/opt/bin/written' }], coreos: { units } }))
   expect(listRequirements(steps).map(({ name }) => name)).toEqual(['fleet.service', 'docker.service', '/bin/chmod'])
+})
+
+it.each([
+  'write_files: [{path: /home/corey/a, owner: "corey:hardcore"}]',
+  'write_files: [{path: /etc/a.ini, content: "User=core"}]',
+  'coreos: {units: [{name: a.service, content: "[Service]\\nUser=coredns"}]}',
+  'users: [{name: mia, ssh_authorized_keys: [key], coreos-ssh-import-github: mia}]',
+])('no core that can become root is added for %s', (lines) => expect(filesOf(lines)).not.toContain('sudoers'))
+
+it("the platform's keys and the document's keys of core do not replace each other", () => {
+  const { steps } = adapt('ssh_authorized_keys: [one]\nusers: [{name: core, ssh_authorized_keys: [two]}]', {
+    metadata: { keys: ['three'] },
+    keyLabel: 'coreos-cloudinit',
+  })
+  expect(steps.slice(1)).toMatchObject([
+    { kind: 'add-user' },
+    { kind: 'authorize-keys', keys: ['two', 'one', 'three'] },
+  ])
+})
+
+it.each([
+  ['59s', 'manual'],
+  ['1m', 'when-required'],
+  ['168h', 'when-required'],
+  ['168h1m', 'manual'],
+])('a reboot window of %s gives FLEET_REBOOT=%s', (length, mode) =>
+  expect(
+    filesOf(`coreos: {update: {reboot-strategy: reboot}, locksmith: {window-start: "4:00", window-length: ${length}}}`),
+  ).toContain(`"FLEET_REBOOT=${mode}"`),
+)
+
+it.each(['discovery: "http://d/t"', 'discovery-srv: a.org', 'initial-cluster: "a=http://a:2380"'])(
+  'a member of etcd 0.4 with %s does not found a cluster of its own',
+  (key) => {
+    const files = filesOf(`coreos: {etcd: {peer-addr: "a:2380", ${key}}}`)
+    expect([files.includes('ETCD_LISTEN_PEER_URLS='), files.includes('ETCD_INITIAL_CLUSTER=%m')]).toEqual([true, false])
+  },
+)
+
+it.each<[object, string]>([
+  ...['Requires', 'Requisite', 'BindsTo'].map((key): [object, string] => [
+    { content: `[Unit]\n${key}=b.service` },
+    'b.service',
+  ]),
+  [{ content: '[Service]\nExecStart=/bin/b' }, '/bin/b'],
+  [{ enable: true }, 'a.service'],
+  ...['restart', 'reload', 'reload-or-restart'].map((command): [object, string] => [{ command }, 'a.service']),
+  [{ command: 'start', 'drop-ins': [{ name: 'a.conf', content: '[Unit]' }] }, 'a.service'],
+])('a unit with %j needs %s on the machine', (unit, name) => {
+  const { steps } = adapt(JSON.stringify({ coreos: { units: [{ name: 'a.service', ...unit }] } }))
+  expect(listRequirements(steps)).toMatchObject([{ name }])
 })

@@ -108,6 +108,9 @@ it.each([
   'fleet: {etcd_password: hunter2}',
   'flannel: {etcd_password: hunter2}',
   'locksmith: {etcd_password: hunter2}',
+  'etcd: {discovery: "https://hunter2@a/token"}',
+  'fleet: {etcd_servers: "http://a:2379,http://u:hunter2@b:2379"}',
+  'locksmith: {endpoint: "http://u:hunter2@a:2379"}',
   'etcd2: {discovery_proxy: "http://u:hunter2@proxy"}',
   'flannel: {etcd_endpoints: "http://u:hunter2@a:2379"}',
   'update: {server: "https://u:hunter2@a/"}',
@@ -130,3 +133,26 @@ it('aliases that repeat each other a million times are refused', () => {
   const document = `#cloud-config\n${list('a', 'k')}x: &u {name: mia, groups: *a}\n${list('users', '*u')}`
   expect(planCloudConfig(document).findings).toContainEqual(expect.objectContaining({ kind: 'too-large' }))
 })
+
+it.each([
+  'coreos:\n  fleet:\n    etcd_password: *hunter2\n',
+  'coreos:\n  fleet:\n    etcd_password: |hunter2\n',
+  'users: [{name: mia, coreos-ssh-import-url: "ftp://u:hunter2@a/"}]\n',
+])('an error in %j does not quote the secret', (lines) => {
+  const { findings } = planCloudConfig(`#cloud-config\n${lines}`)
+  expect(findings).toContainEqual(expect.objectContaining({ severity: 'error' }))
+  expect(JSON.stringify(findings)).not.toContain('hunter2')
+})
+
+it.each(['/etc', '/run', '/lib', '/usr/lib'])('systemd is reloaded after a unit is written below %s', (root) => {
+  const { steps } = planCloudConfig(`#cloud-config\nwrite_files: [{path: ${root}/systemd/system/a.service}]\n`)
+  expect(steps.map(({ kind }) => kind)).toEqual(['write-file', 'reload-systemd'])
+})
+
+it.each([
+  ['users: [{name: "a ALL=(ALL) ALL #"}]', 'a user'],
+  ['coreos: {units: [{name: ../../a.network}]}', 'a network unit'],
+  ['coreos: {units: [{name: a.service, drop-ins: [{name: ../../a.conf}]}]}', 'a drop-in'],
+])('%s is refused as the name of %s', (lines) =>
+  expect(findingsOf(lines)).toEqual([{ line: 2, severity: 'error', kind: 'invalid-name' }]),
+)

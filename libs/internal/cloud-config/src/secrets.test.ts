@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { mayHoldSecret } from './secrets.ts'
+import { mayHoldSecret, redactUrls } from './secrets.ts'
 
 it.each([
   '-----BEGIN EC PRIVATE KEY-----',
@@ -20,3 +20,10 @@ it.each([
 it.each(['author=ann', 'https://example.org/@ann'])('%s does not look like a secret', (text) =>
   expect(mayHoldSecret(text)).toBe(false),
 )
+
+it.each([
+  ['https://ann:sesame@a.org/keys', 'https://a.org/keys'],
+  ['https://ann:open@sesame@a.org/keys', 'https://a.org/keys'],
+  ['https://a.org/keys?token=sesame: not found', 'https://a.org/keys?…: not found'],
+  ['http://ann:sesame@a.org?sesame to http://bob:sesame@b.org?sesame', 'http://a.org?… to http://b.org?…'],
+])('%s is printed as %s', (text, printed) => expect(redactUrls(text)).toBe(printed))
