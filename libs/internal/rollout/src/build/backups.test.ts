@@ -143,3 +143,65 @@ it.each([
   const built = build({ 'db.service': service('StateDirectory=a', 'Backup=daily'), [path]: service('', fleet) })
   expect(built).toMatchObject({ error: [{ path, message: expect.stringContaining(message) }] })
 })
+
+it.each(['BackupMode=live', 'BackupKeep=1d', 'BackupPauseSec=9'])(
+  'a companion with another %s is refused, with or without its own Backup=',
+  (line) => {
+    const db = service('StateDirectory=a', 'Backup=daily')
+    for (const own of ['', 'Backup=daily'])
+      expect(
+        build({ 'db.service': db, 'web.service': service('', `MachineOf=db.service\n${own}\n${line}`) }),
+      ).toMatchObject({
+        error: [{ path: 'web.service' }],
+      })
+  },
+)
+
+it.each<[string, Record<string, string>]>([
+  ['cannot differ between instances', { 'db@1.service': service('StateDirectory=a', 'Backup=daily') }],
+  [
+    'so they have one backup',
+    {
+      'db@.service': service('StateDirectory=a-%i', 'Replicas=2\nMachineOf=web.service\nBackup=daily'),
+      'web.service': service('StateDirectory=b', ''),
+    },
+  ],
+  [
+    'only the machine knows',
+    {
+      'db.service': service('StateDirectory=a', 'Backup=daily'),
+      'web.service': service('ExecStartPre=/usr/bin/podman run -v ${A}:/a localhost/a:1', 'MachineOf=db.service'),
+    },
+  ],
+  [
+    'only the machine knows',
+    {
+      'db.service': service(
+        'StateDirectory=a\nExecStartPre=/usr/bin/podman run -v ${A}:/a -v ${B}:/b localhost/a:1',
+        'Backup=daily\nBackupExclude=${A}',
+      ),
+    },
+  ],
+])('a backup that would miss data is refused: %s (%#)', (message, files) =>
+  expect(build(files)).toMatchObject({
+    error: expect.arrayContaining([
+      expect.objectContaining({ severity: 'error', message: expect.stringContaining(message) }),
+    ]),
+  }),
+)
+
+it('each instance of a template has its own backup on its own machine, which catches up after a downtime', () => {
+  const built = build({ 'db@.service': service('StateDirectory=db-%i', 'Replicas=2\nBackup=03:30') })
+  assert(built.ok)
+  expect(
+    built.value.revision.groups
+      .slice(1)
+      .map(({ name, replicas, targetState, text }) => [
+        `${name} ${replicas} ${targetState}`,
+        ...(text.match(/^(?:OnCalendar|Persistent|MachineOf)=.*/gm) ?? []),
+      ]),
+  ).toEqual([
+    ['fleet-backup-db@.service 2 loaded', 'MachineOf=db@%i.service'],
+    ['fleet-backup-db@.timer 2 launched', 'OnCalendar=03:30', 'Persistent=true', 'MachineOf=db@%i.service'],
+  ])
+})

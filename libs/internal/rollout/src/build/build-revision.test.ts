@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of unit files
 import { ok } from '@cluster/prelude'
 import { sampleSize } from '@cluster/testing/support/sample-size'
-import { classifyUnitChange, readOptionsOrEmpty } from '@cluster/unit-file/internal'
+import { classifyUnitChange, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type FileSet, fileSetDirectory } from '../revision.ts'
@@ -1075,6 +1075,9 @@ it.each([
   ['ExecStart=/usr/bin/podman run -v ${FLEET_FILES}/run:/run localhost/a', true],
   ['ExecStart=/usr/bin/podman run -v ${FLEET_FILES}/run:/run:ro localhost/a', false],
   ['ExecStart=/bin/serve --config ${FLEET_FILES}/run', false],
+  ['ExecStart=${FLEET_FILES}/run\nUser=root', true],
+  ['ExecStart=${FLEET_FILES}/run\nUser=0\nDynamicUser=no\nProtectSystem=full', true],
+  ['ExecStart=/bin/serve\nUser=shop\nBindPaths=${FLEET_FILES}/run:/srv', true],
   ['ExecStart=${FLEET_FILES}/run\nDynamicUser=yes', false],
   ['ExecStart=${FLEET_FILES}/run\nStateDirectory=shop', false],
   ['ExecStart=${FLEET_FILES}/run\nReadOnlyPaths=${FLEET_FILES}', false],
@@ -1236,4 +1239,111 @@ describe('a socket with Accept=yes', () => {
   })
 
   it('is accepted without its template, which the machines may have', () => expect(errorsOf(socket)).toEqual([]))
+})
+
+it.each([
+  ['[Unit]\nRequisite=side@%i.service', ''],
+  ['', 'MachineOf=side@%i.service'],
+  ['', 'X-ConditionMachineOf=side@%i.service'],
+  ['EnvironmentFile=${FLEET_FILES}/%N.env', 'File=%N.env'],
+  ['EnvironmentFile=${FLEET_FILES}/%n.env', 'File=%n.env'],
+])('a template with %j and %j gets no spare, which could not start', (lines, fleet) => {
+  const built = build({
+    'web@.service': service(`Replicas=1\nPort=auto\n${fleet}`, lines),
+    'side@.service': service('Replicas=1'),
+    'web@1.env': '',
+    'web@1.service.env': '',
+  })
+  expect(textOf(built, 'web@.service')).not.toContain('MaxSurge')
+})
+
+describe('two plain units', () => {
+  const areTied = (files: Files, more?: Partial<RevisionSource>): boolean =>
+    Object.values(linesOf(build(files, more), 'MachineOf')).some(Boolean)
+  const mounting = (source: string) => `ExecStartPre=/usr/bin/podman run --rm -v ${source}:/a localhost/a:1`
+
+  it.each([
+    ['StateDirectory=shop', 'StateDirectory=shop/uploads', true],
+    ['StateDirectory=shop', 'BindPaths=/var/lib/shop', true],
+    ['StateDirectory=own shop', mounting('/var/lib/shop/a'), true],
+    [mounting('shop'), mounting('shop'), true],
+    ['[Unit]\nOnSuccess=b.service', '', true],
+    ['StateDirectory=shop', 'StateDirectory=shopping', false],
+    ['[Unit]\nWants=b.service', '', false],
+  ])('with %j and %j share a machine: %s', (a, b, isTied) =>
+    expect(areTied({ 'a.service': service('', a), 'b.service': service('', b) })).toBe(isTied),
+  )
+
+  it.each([
+    ['Conflicts=b.service', ''],
+    ['MachineID=11111111', 'MachineID=22222222'],
+    ['MachineMetadata=zone=a', 'MachineMetadata=zone=b'],
+  ])('with %j and %j each have their own copy of a directory', (a, b) =>
+    expect(areTied({ 'a.service': service(a, 'StateDirectory=d'), 'b.service': service(b, 'StateDirectory=d') })).toBe(
+      false,
+    ),
+  )
+
+  it('that already have a copy each are not brought together', () => {
+    const text = service('Sticky=yes', 'StateDirectory=d')
+    const cluster = new Map(['a.service', 'b.service'].map((name) => [name, readOptionsOrEmpty(text)]))
+    expect(areTied({ 'a.service': text, 'b.service': text }, { cluster })).toBe(false)
+  })
+})
+
+it.each([
+  ['Volume=media:/m', 'Volume=media:/m:ro'],
+  ['Volume=media:/m', 'Mount=type=volume,source=media,destination=/m,ro'],
+  ['Volume=/srv/media:/m', 'Volume=/srv/media/public:/m:ro'],
+])('a container with %s keeps one with %s on its machine, despite StartAfter=', (writer, reader) => {
+  const built = build({
+    'a.container': container(writer),
+    'b.container': container(`${reader}\n[X-Fleet]\nStartAfter=a.service`),
+  })
+  expect(linesOf(built, 'MachineOf')['b.service']).toBe('MachineOf=a.service')
+})
+
+it.each([
+  ['Port=80', '', 'CompanionPorts=80/tcp'],
+  ['Port=auto', '', ''],
+  ['', 'ExecStartPre=/usr/bin/podman run --rm -p 81:80 localhost/a:1', 'CompanionPorts=81/tcp'],
+  ['', 'ExecStart=\nExecStart=/usr/bin/podman run --rm --name db localhost/a:1', 'CompanionPorts=db/container'],
+  ['PlacementPriority=5', '', 'PlacementPriority=5'],
+])('a follower with %j and %j gives its primary %j', (fleet, lines, expected) => {
+  const built = build({ 'a.service': service(), 'b.service': service(`MachineOf=a.service\n${fleet}`, lines) })
+  expect(linesOf(built, 'CompanionPorts|PlacementPriority')['a.service']).toBe(expected)
+})
+
+it('the primary of templates gets the lowest MaxPer= of each key', () => {
+  const built = build({
+    'a@.service': service('Replicas=2\nMaxPer=rack=2 zone=1'),
+    'b@.service': service('MachineOf=a@%i.service\nMaxPer=rack=1 zone=3 machine=1'),
+  })
+  const { maxPer } = readFleetSettings('a@1.service', readOptionsOrEmpty(textOf(built, 'a@.service')))
+  expect(maxPer).toEqual({ rack: 1, zone: 1, machine: 1 })
+})
+
+it('a primary without data is sticky for the data of its follower, and is still rolled back', () => {
+  const built = build({ 'a.service': service(), 'b.service': service('MachineOf=a.service', 'StateDirectory=b') })
+  expect(linesOf(built, 'Sticky|AutoRollback|Recover')).toEqual({
+    'a.service': 'Sticky=true AutoRollback=yes Recover=restart',
+    'b.service': 'Sticky=true AutoRollback=no Recover=on-failure',
+  })
+})
+
+it('a link is not taken for a package because it lies in node_modules', () => {
+  const link = { ...file('A=1', {}), realPath: '.env' }
+  const built = build({ 'a.service': service('File=app'), 'app/a.js': '', 'app/node_modules/link': link })
+  expect(fileSetOf(built, 'a.service').files.map(({ path }) => path)).toEqual(['app/a.js', 'app/node_modules'])
+})
+
+it('a link does not bring back a file that the ignore file of a build excludes', () => {
+  const built = build({
+    'a.build': '[Build]\nImageTag=localhost/a\nSetWorkingDirectory=./d\n',
+    'd/Dockerfile': 'FROM scratch',
+    'd/.dockerignore': 'passwords',
+    'd/passwords': 'a',
+    'd/link': { ...file('a', {}), realPath: 'd/passwords' },
+  })
+  expect(fileSetOf(built, 'a-build.service').files.map(({ path }) => path)).toEqual(['d/.dockerignore', 'd/Dockerfile'])
 })

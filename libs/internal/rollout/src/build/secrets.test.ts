@@ -58,6 +58,11 @@ it.each([
   [`${fromFile}ExecStart=/usr/bin/docker run --rm --env=A=\${PW} db:1`, 'environment'],
   ['ExecStart=/usr/bin/docker run --rm --env-file ${CREDENTIALS_DIRECTORY}/web.env db:1', 'environment'],
   ["ExecStart=/bin/sh -c 'exec docker run --rm -e A=$$(cat ${FLEET_SECRETS}/db) db:1'", 'environment'],
+  [`${fromFile}ExecStart=/usr/bin/podman run --rm --env-host db:1`, 'environment'],
+  ['ExecStart=/bin/a\nExecStartPre=/usr/bin/docker create --env-file %d/web.env db:1', 'environment'],
+  [`${fromFile}ExecStart=/bin/a\nExecStop=/bin/stop $PW`, 'command line'],
+  ["ExecStart=/bin/sh -c 'exec serve `cat %d/db`'", 'command line'],
+  ["ExecStart=/bin/bash -c 'exec serve $$(< %d/db)'", 'command line'],
   [`${fromFile}ExecStart=/bin/serve --password=\${PW}`, 'command line'],
   ["ExecStart=/bin/sh -c 'exec serve --password=$$(cat $$CREDENTIALS_DIRECTORY/db)'", 'command line'],
   ["ExecStart=/bin/sh -c 'PW=$$(cat $$CREDENTIALS_DIRECTORY/db) exec serve'", undefined],
@@ -128,3 +133,14 @@ describe('in a directory', () => {
     expect(problems).toEqual([expect.stringMatching(/^a.env:3: DB_PASSWORD looks like a secret(?!.*sesame)/)])
   })
 })
+
+it('a unit cannot get the login of a registry by naming it among its secrets', () =>
+  expect(service('ExecStart=/bin/a', 'Secret=db registry-login.a.io')).toEqual({
+    text: undefined,
+    problems: [expect.stringContaining('cannot list the login')],
+  }))
+
+it('a credential that the service loads itself replaces only the secret of that name', () =>
+  expect(
+    service('ExecStart=/bin/a\nLoadCredential=db-key:/a', 'Secret=db db-key').text?.match(/^LoadCredential=.*/gm),
+  ).toEqual(['LoadCredential=db-key:/a', 'LoadCredential=db:${FLEET_SECRETS}/db']))
