@@ -79,9 +79,18 @@ it.each([
   ['follows a leader', { '/status': follower }, [1, 1]],
   ['misses one of them too', { '/status': { ...follower, peerProblems: [{ about: 'c', text: '' }] } }, [1, undefined]],
   ['has no leader', { '/status': { ...follower, leader: undefined } }, [undefined, undefined]],
+  ['is stalled', { '/status': { ...follower, stall: 'no-leader' } }, [undefined, undefined]],
+  ['is the only voter', { '/status': { ...follower, voters: ['a'] } }, [undefined, undefined]],
+  ['is an unhealthy etcd', { '/health': { health: 'false' } }, [undefined, undefined]],
   ['is a healthy etcd', { '/health': { health: 'true' } }, [1, 1]],
 ])('infers the state of two silent members from one without that view, which %s', async (_, answers, ports) => {
   expect((await readThroughOne(answers)).map(({ unreachedPort }) => unreachedPort)).toEqual(ports)
+})
+
+it('does not count a silent etcd as working if the quorum does not need it', async () => {
+  const a = await startServer({ '/health': { health: 'true' } })
+  a.answers['/v2/members'] = { members: [listed('a', a.url), listed('b', a.url), listed('c', 'http://127.0.0.1:1')] }
+  expect((await read(a.url)).map(({ behind }) => behind)).toEqual([0, 0, undefined])
 })
 
 it('fails if nothing answers a health check', async () => {
