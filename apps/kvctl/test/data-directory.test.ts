@@ -221,6 +221,7 @@ describe.each([
   async function rescue(atRestart: string) {
     const [data, log] = [join(folder, 'data'), join(folder, 'calls')]
     await writeFolder(data, { commands: keys(1) })
+    writeFileSync(join(data, '.forced'), '')
     const script = `#!/bin/sh\necho "$@" >> ${log}\ncd ${data}\n[ "$1" != restart ] || ${atRestart}\n`
     writeFileSync(join(folder, 'systemctl'), script, { mode: 0o755 })
     vi.stubEnv('PATH', `${folder}:${process.env['PATH']}`)
@@ -238,6 +239,8 @@ describe.each([
     })
     expect(readFileSync(join(folder, 'taken'), 'utf8')).toBe(content)
     expect(statSync(join(folder, 'taken')).mode & 0o777).toBe(0o600)
+    // The marker of an earlier recovery would make the store ignore the request.
+    expect(readdirSync(join(folder, 'data')).includes('.forced')).toBe(request !== 'force-new-cluster')
     const keptCopies = readdirSync(folder).filter((name) => name.startsWith('data.before-'))
     expect(keptCopies.map((name) => inspect(join(folder, name)).lastIndex)).toEqual(content === '' ? [1] : [])
   })
