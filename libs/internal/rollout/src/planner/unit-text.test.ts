@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { mayStartSlowly, parseUnitText } from './unit-text.ts'
+import { mayStartSlowly, needsSameRoom, parseUnitText } from './unit-text.ts'
 
 it.each([
   ['', 'Recover=on-failure', true],
@@ -14,3 +14,13 @@ it.each([
 ])('a service with %j and %j may start slowly: %s', (data, fleet, expected) =>
   expect(mayStartSlowly(parseUnitText(`[Service]\nExecStart=/bin/db\n${data}\n[X-Fleet]\n${fleet}\n`))).toBe(expected),
 )
+
+it.each([
+  ...['Memory=1G', 'Port=80', 'MaxPer=machine=1', 'MachineMetadata=disk=ssd', 'Conflicts=db.service'].map(
+    (line) => [line, false] as const,
+  ),
+  ['MinReadySec=9', true] as const,
+])('an update that adds %s may have several spares: %s', (line, expected) => {
+  const textWith = (fleet: string) => parseUnitText(`[Service]\nExecStart=/bin/web\n[X-Fleet]\nMaxSurge=9\n${fleet}\n`)
+  expect(needsSameRoom(textWith(''), textWith(line))).toBe(expected)
+})

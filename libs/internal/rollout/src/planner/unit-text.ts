@@ -83,9 +83,11 @@ export const drainMsOfUpdate = (before: UnitText, after: UnitText): number =>
 export const needsSameRoom = (before: UnitText, after: UnitText): boolean => roomOf(before) === roomOf(after)
 
 const roomOf = (text: UnitText): string =>
-  getOrCreate(rooms, text.options, () =>
-    JSON.stringify([requirementsOf('', text), readPlacementSettings('', text.options)]),
-  )
+  getOrCreate(rooms, text.options, () => {
+    const { metadata, ...others } = requirementsOf('', text)
+    // JSON has no form for a map, and would show every `MachineMetadata=` as `{}`.
+    return JSON.stringify([[...metadata], others, readPlacementSettings('', text.options)])
+  })
 
 function changeOf(before: UnitText, after: UnitText): UnitTextChange {
   const from = getOrCreate(changes, before.options, () => new WeakMap())
