@@ -64,6 +64,12 @@ describe('restic.env', () => {
     })
   })
 
+  it.each(['', '_FILE', '_COMMAND'])('takes RESTIC_PASSWORD%s in single quotes', (suffix) =>
+    expect(parseResticEnvironment(`RESTIC_REPOSITORY=/a\nRESTIC_PASSWORD${suffix}='a b'`)).toMatchObject({
+      value: { [`RESTIC_PASSWORD${suffix}`]: 'a b' },
+    }),
+  )
+
   it.each([
     ['RESTIC_REPOSITORY=/a\nhunter2', 'line 2 of restic.env is not KEY=VALUE'],
     ['RESTIC_REPOSITORY=/a\nRESTIC_PASSWORD=', 'restic.env lacks RESTIC_PASSWORD'],
@@ -96,6 +102,27 @@ describe("restic's errors", () => {
     ['locked', 'unable to create lock in backend: repository is already locked exclusively by PID 7 on node2'],
     ['failed', 'Fatal: pack 1234 does not exist'],
   ])('%s: %j', (kind, output) => expect(classify(output).kind).toBe(kind))
+
+  // A missing repository lets a new unit start empty, and lets a backup create another repository.
+  it.each([
+    ...['dial tcp', 'no such host', 'i/o timeout', 'no route to host', 'network is unreachable', 'unexpected EOF'],
+    ...['refused', 'reset', 'timed out', 'closed'].map((how) => `connection ${how}`),
+    ...['502', '503', '504'].map((status) => `unexpected HTTP response (${status})`),
+    ...['unable to start the sftp session', 'x509: unknown authority', 'tls: bad certificate'],
+  ])('"not found" beside "%s" is no proof that the repository is missing', (cause) =>
+    expect(classify(opening(`${cause}: not found`)).kind).toBe('unreachable'),
+  )
+
+  it.each([
+    ['no-repository', opening('unexpected HTTP response (404)')],
+    ['no-repository', opening('Stat: object not found')],
+    ['no-repository', 'Fatal: repository does not exist'],
+    ['damaged', 'Fatal: pack 1f: hash does not match id'],
+    ['damaged', 'Fatal: tree 1f not found in repository'],
+    ...['disk quota exceeded', 'Insufficient Storage', 'cap_exceeded', 'XMinioStorageFull', 'storageQuotaExceeded'].map(
+      (cause) => ['repository-full', `Fatal: unable to save snapshot: ${cause}`],
+    ),
+  ])('other backends say %s with %j', (kind, output) => expect(classify(output).kind).toBe(kind))
 
   it('hides the password in an address', () => {
     expect(classify(opening('Head "http://me:hunter2@a/config": dial tcp')).text).toContain('http://me:***@a/')
@@ -196,6 +223,14 @@ describe('places', () => {
       { type: 'none', o: 'rw,bind', device: '/srv/a' },
       { kind: 'directory', path: '/srv/a' },
     ],
+    [
+      { type: 'none', o: 'rbind,rw', device: '/srv/a' },
+      { kind: 'directory', path: '/srv/a' },
+    ],
+    [
+      { type: 'bind', device: '/srv/a' },
+      { kind: 'directory', path: '/srv/a' },
+    ],
     [{ type: 'nfs', o: 'addr=nas', device: ':/a' }, { kind: 'skipped' }],
     [{ type: 'tmpfs', device: 'tmpfs' }, { kind: 'skipped' }],
     [{ type: 'ext4', device: '/dev/sdb' }, { kind: 'unsupported' }],
@@ -211,6 +246,9 @@ describe('places', () => {
   it.each([
     [['tmpfs', 'ramfs'], /in memory/],
     [['nfs', 'nfs4', 'cifs', 'smb3', 'ceph', 'glusterfs', '9p', 'fuse.sshfs', 'fuse.rclone', 'fuse.s3fs'], /network/],
+    [['lustre', 'afs', 'davfs'], /network/],
+    [['fuse.glusterfs', 'fuse.ceph', 'fuse.ceph-fuse', 'fuse.juicefs', 'fuse.gcsfuse'], /network/],
+    [['fuseblk', 'fuse.mergerfs', 'fuse.gocryptfs'], /^local$/],
     [['ext4', 'xfs', 'btrfs', 'zfs', 'overlay'], /^local$/],
   ])('the file systems %j are %s', (types, reason) => {
     for (const type of types) expect(whyNotLocal(type) ?? 'local', type).toMatch(reason)
@@ -221,6 +259,17 @@ describe('places', () => {
     const mounts = parseMounts(line('/', 'ext4') + line('/a\\040b', 'autofs') + line('/a\\040b', 'nfs4'))
     expect(['/a b/c', '/a bc'].map((path) => mountOf(path, mounts)?.type)).toEqual(['nfs4', 'ext4'])
   })
+
+  it.each([
+    ['lost+found/a', false],
+    ['.fleet-copy/a', false],
+    ['.fleet-restore-1f/a', false],
+    ['.fleet.before-restore.1/a', false],
+    ['.keep', true],
+    ['base/lost+found/a', true],
+  ])('a directory with only %s has files: %s', (name, expected) =>
+    expect(hasFiles({ path: directoryWith({ [name]: '' }), excludes: [] })).toBe(expected),
+  )
 
   it('directories, excluded files and old copies do not count as files', () => {
     const path = directoryWith({ 'base/1/': '', 'cache/a': '', '.fleet.before-restore/a': '' })
@@ -254,6 +303,11 @@ describe('the pause', () => {
   it.each([
     ['db simple active running', true],
     ['db simple inactive dead', false],
+    ['db simple failed failed', false],
+    ['db simple reloading reload', true],
+    ['db simple deactivating stop-sigterm', true],
+    ['db simple activating auto-restart', true],
+    ['db forking active exited', true],
     ['web simple active running', false],
     ['migrate oneshot active exited', false],
     ['db oneshot active exited stop', true],

@@ -2,7 +2,7 @@
  * The rows of "Bad days" in docs/reference/backups.md that the program decides alone. apps/fleetctl/test/bad-days.test.ts has those
  * that need a cluster, and tools/gates/test/bad-days.test.ts binds each row to its tests.
  */
-import { rmSync, symlinkSync } from 'node:fs'
+import { chmodSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import type { BackupSet } from '@cluster/rollout'
 import { createWorld, cutPowerInSwap, job, type Machine } from '@cluster/testing/support/backup-world'
 import { assert, describe, expect, it, vi } from 'vitest'
@@ -198,6 +198,41 @@ describe.each(['check', 'stage'] as const)('the task %s fails, and changes no fi
     )
     expect([failure?.kind, other.read('/var/lib/wal')]).toEqual([kind, { 'disk/own': 'kept' }])
   })
+})
+
+it('a restore needs room for all places that share a disk', async () => {
+  const { home, machine } = await withTwoPlaces({ mode: 'live' })
+  const mebibyte = 2 ** 20
+  home.write({ '/var/lib/db/rows': 'x'.repeat(mebibyte), '/var/lib/wal/log': 'x'.repeat(mebibyte) })
+  const { snapshot } = await home.backup()
+  assert(snapshot)
+  const other = machine('node2')
+  const failureWith = async (mebibytes: number) => {
+    other.disk.freeBytes = mebibytes * mebibyte
+    return (await other.task({ action: 'check', snapshot })).failure?.kind
+  }
+  // 16 MiB stay free.
+  expect([await failureWith(17.5), await failureWith(18.5)]).toEqual(['no-space', undefined])
+})
+
+it.each<[string, (path: string) => void]>([
+  ['its mode', (path) => chmodSync(path, 0o400)],
+  ['its name', (path) => renameSync(path, `${path}.1`)],
+])('a file of the second place with a change of %s ends the way back of a transfer', async (_, change) => {
+  const { machine, good } = await withTwoPlaces({ mode: 'live' })
+  const other = machine('node2')
+  await other.restore()
+  const compare = async () => (await other.task({ action: 'compare', snapshot: good })).failure?.kind
+  expect(await compare()).toBeUndefined()
+  change(other.path('/var/lib/wal/log'))
+  expect(await compare()).toBe('failed')
+})
+
+it.each(['tmpfs', 'nfs4'])('a backup fails if all data is on %s, and saves no empty snapshot', async (type) => {
+  const { machine, repository } = createWorld()
+  const home = machine('node1', { '/var/lib/db/rows': 'one' })
+  home.mount('/var/lib/db', type)
+  expect([(await home.backup()).failure?.kind, repository.snapshots]).toEqual(['place-unsupported', []])
 })
 
 it('a place that has lost its files before the first backup is neither saved nor moved', async () => {

@@ -106,6 +106,11 @@ it.each<[string, InventoryEntry, RegExp]>([
     `/var/lib/fleet/files/${'a'.repeat(64)}/data`,
     '/var/lib/kvd/data',
     '/var/lib/systemd',
+    ...['/media', '/snap', '/root/.ssh', '/var/lib/private'],
+    ...['backups', 'cache', 'local', 'mail', 'opt', 'spool', 'tmp'].map((name) => `/var/${name}`),
+    ...['apt', 'rpm', 'machines', 'snapd', 'docker', 'containerd', 'containers', 'flannel', 'etcd'].map(
+      (name) => `/var/lib/${name}/data`,
+    ),
   ].map((directory): [string, InventoryEntry, RegExp] => [directory, { place: path(directory) }, /operating system/]),
   ['/var/lib/films', { place: state('films'), isForeign: true }, /before any unit used it/],
   ['/var/lib/dpkg', { place: state('dpkg') }, /operating system/],
@@ -133,6 +138,16 @@ it('keeps what a restore has set aside of a path that had files before', async (
   const machine = createWorld().machine('m1', { '/srv/up.before-restore/theirs': '' })
   await removeAll(machine, { place: path('/srv/up'), isForeign: true })
   expect(machine.read('/srv')).toEqual({ 'up.before-restore/theirs': '' })
+})
+
+it.each([
+  ['is on a network file system', '/srv', 'nfs4'],
+  ['has a disk mounted inside it', '/srv/up.before-restore/disk', 'ext4'],
+])('keeps what a restore has set aside if that %s', async (_, mount, type) => {
+  const machine = createWorld().machine('m1', { '/srv/up.before-restore/disk/rows': '' })
+  machine.mount(mount, type)
+  await removeAll(machine, { place: path('/srv/up') })
+  expect(machine.read('/srv')).toEqual({ 'up.before-restore/disk/rows': '' })
 })
 
 it('follows no link in a place or beside it', async () => {

@@ -74,6 +74,22 @@ it.each([
   expect((await home.backup()).failure).toBeUndefined()
 })
 
+it.each([
+  ...['/opt/db', '/srv/db', '/home/db', '/var/lib/other', '/var/logs', '/usr/local/libdata'].map(
+    (target) => [target, 'link-out'] as const,
+  ),
+  ...['/nix/store', '/snap/db', '/var/cache/db'].map((target) => [target, undefined] as const),
+  ...['bin', 'sbin', 'lib64', 'libexec', 'share', 'include', 'etc'].map(
+    (name) => [`/usr/local/${name}`, undefined] as const,
+  ),
+])('with a link to a file in %s, the first pass of a move fails with: %s', async (directory, kind) => {
+  const { machine, repository } = createWorld()
+  const home = machine('node1', { '/var/lib/db/rows': '', [`${directory}/file`]: '' })
+  repository.exists = true
+  symlinkSync(home.path(`${directory}/file`), home.path('/var/lib/db/link'))
+  expect((await home.task({ action: 'live' })).failure?.kind).toBe(kind)
+})
+
 it('a link that leads to a place that is left out is saved as a link', async () => {
   const { home, link } = openHome(setOf(`${plain}\nReadWritePaths=/var/fast`, 'BackupExclude=/var/fast'))
   link('/var/fast')

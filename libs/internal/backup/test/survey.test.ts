@@ -12,3 +12,23 @@ it('a survey fails once the newest snapshot has files of a place, whatever the m
   expect(await empty.task({ action: 'survey' })).toMatchObject({ failure: { kind: 'has-snapshots' } })
   expect((await filled.task({ action: 'survey' })).failure?.text).toContain('m1 has a copy that may be older')
 })
+
+it.each(['wrong-password', 'unreachable'] as const)(
+  'a survey does not take a repository that is %s for an empty one',
+  async (kind) => {
+    const { machine, repository } = createWorld()
+    repository.exists = true
+    repository.fault = kind
+    expect((await machine('m1').task({ action: 'survey' })).failure?.kind).toBe(kind)
+  },
+)
+
+it('a survey fails for a volume that the machine lacks, although another place has never had files', async () => {
+  const volume = { kind: 'volume', name: 'uploads', engine: 'docker', client: 'docker' } as const
+  const places = [{ kind: 'state', name: 'db' } as const, volume].map((place) => ({ place, excludes: [] }))
+  const { machine } = createWorld({ places, mode: 'live' })
+  const home = machine('m1', { '/var/lib/db/': '' })
+  home.write({ [`${home.addVolume('uploads')}/photo`]: '1' })
+  await home.backup()
+  expect((await machine('m2').task({ action: 'survey' })).failure?.kind).toBe('has-snapshots')
+})

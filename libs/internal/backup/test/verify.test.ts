@@ -82,6 +82,22 @@ it('errors during a prune by a backup are not taken for damage', async () => {
   expect(await verify()).toEqual({ snapshot })
 })
 
+it.each(['failed', 'unreachable'] as const)(
+  'a verification is repeated after the error %s during a prune',
+  async (kind) => {
+    const { repository, snapshot, verify } = await openWorld()
+    const [own] = repository.snapshots
+    assert(own)
+    repository.snapshots.push({ ...own, id: 'e'.repeat(64) })
+    repository.before = (operation) => {
+      if (operation !== 'check' || repository.snapshots.length === 1) return
+      repository.snapshots = [own]
+      throw new DataFailureError({ kind, text: 'a pack has vanished' })
+    }
+    expect(await verify()).toEqual({ snapshot })
+  },
+)
+
 it('a verification does not begin a restore that would use the reserve of the disk', async () => {
   const { repository, other, verify } = await openWorld()
   other.disk.freeBytes = 5 * gibibyte + 1
@@ -134,6 +150,9 @@ it.each([
   ['sftp:restic@10.0.0.1:/srv/shop', true, ['10.0.0.1']],
   ['sftp://restic@[fd00::2]:2222//srv/shop', false, ['fd00::2']],
   ['s3:https://s3.example.org/backups/a@b', false, ['192.0.2.1']],
+  ['rest:http+unix:///run/rest.socket:/shop', true, ['::1']],
+  ['rest:http://0.0.0.0:8000/shop', true, ['0.0.0.0']],
+  ['rclone:backups', true, []],
   ['b2:localhost:shop', false, []],
   ['rclone:/var/backups/shop', true, []],
   ['rclone::local:/mnt/nfs/shop', false, []],
