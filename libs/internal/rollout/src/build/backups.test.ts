@@ -138,6 +138,10 @@ it.each([
 
 it.each([
   ['web.service', 'MachineOf=db.service\nBackup=hourly', 'their settings differ'],
+  ...['BackupMode=live', 'BackupKeep=1d', 'BackupPauseSec=9'].flatMap((line) => [
+    ['web.service', `MachineOf=db.service\nBackup=daily\n${line}`, 'their settings differ'],
+    ['web.service', `MachineOf=db.service\n${line}`, 'only beside Backup='],
+  ]),
   ['fleet-backup-web.service', '', 'is reserved'],
 ])('%s with %j is refused beside a database', (path, fleet, message) => {
   const built = build({ 'db.service': service('StateDirectory=a', 'Backup=daily'), [path]: service('', fleet) })

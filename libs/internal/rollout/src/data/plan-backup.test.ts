@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { type BackupRecord, isPausedOn, type Transfer, transferPhases } from './backup-record.ts'
-import type { DataTaskResult, Snapshot } from './data-job.ts'
+import { type BackupRecord, isPausedOn, type Transfer, taskSecretsOf, transferPhases } from './backup-record.ts'
+import { type DataTaskResult, dataFailureSchema, type Snapshot } from './data-job.ts'
 import { type BackupObservation, planBackupRecord } from './plan-backup.ts'
 
 const recordWith = (transfer: Partial<Transfer>): BackupRecord => ({
@@ -255,3 +255,77 @@ describe.each(Object.keys(courses) as Transfer['kind'][])('a %s whose unit fails
       ])('stays if the comparison %s', (_, seen) => expect(phaseAfter(seen)).toBe('done'))
   })
 })
+
+describe.each<[Transfer['kind'], Phase]>([
+  ['move', 'check'],
+  ['restore', 'stage'],
+  ['restore', 'install'],
+])('a %s that fails in the phase %s', (kind, phase) => {
+  it('tries another machine only for a fault of the machine, before the stop, and if it may choose', () => {
+    const retried = (passedOver: readonly string[] | undefined) =>
+      dataFailureSchema.entries.kind.options.filter((failure) => {
+        const seen = { ...reports('m2', phase, { failure: { kind: failure, text: '' } }), alternative: () => 'm3' }
+        return next({ kind, phase, passedOver }, seen)?.to === 'm3'
+      })
+    expect(retried([]).toSorted()).toEqual(phase === 'install' ? [] : ['cannot-run', 'no-space', 'restic-missing'])
+    expect(retried(undefined)).toEqual([])
+  })
+})
+
+it('a transfer fails if only the exclusions of its data have changed', () => {
+  const setOf = (excludes: readonly string[]): BackupRecord['set'] => ({
+    ...initial.set,
+    places: [{ place: { kind: 'state', name: 'db' }, excludes }],
+  })
+  const seen = { ...nothingSeen, hasUnits: true, set: setOf([]) }
+  expect(planBackupRecord({ ...elsewhere, set: setOf(['uploads']) }, seen)?.transfer?.failure?.kind).toBe(
+    'units-changed',
+  )
+})
+
+it.each<[string, Partial<Transfer>, Seen, boolean]>([
+  ['has its data', {}, {}, true],
+  ['is the new one', { to: 'm1' }, {}, false],
+  ['has half replaced data', { keepsStopped: true }, {}, false],
+  ['is lost', { isForced: true }, lost('m1'), false],
+  ['runs no unit that works', {}, { workingUnits: () => [] }, false],
+])('a restore may go back to a home that %s', (_, transfer, seen, mayGoBack) => {
+  const admitted = { isAdmitted: () => true, workingUnits: () => ['db.service'], ...seen }
+  const after = next({ phase: 'admission', ...transfer }, admitted)
+  expect([after?.phase, after?.trialUnits !== undefined]).toEqual(['install', mayGoBack])
+})
+
+it.each<[string, Partial<Transfer>, Seen, readonly (true | undefined)[]]>([
+  ['had stopped the units', {}, {}, [undefined, undefined]],
+  ['has not reported the stop', {}, { hasStopped: () => false }, [true, undefined]],
+  ['has answered on no port', { homeAnswer: 'none' }, {}, [true, undefined]],
+  ['has answered on a port of the machine', { homeAnswer: 'machine' }, {}, [true, undefined]],
+  ['has answered on a port of the unit', { homeAnswer: 'unit' }, {}, [true, true]],
+])('the copy on a former home that %s is marked as silent, and as diverged', (_, transfer, seen, marks) => {
+  const record = recordWith({ phase: 'switch', from: 'm1', to: 'm2', ...transfer })
+  const arrived = { ...nothingSeen, set: record.set, hasUnits: true, hasArrived: () => true, ...seen }
+  const copies = planBackupRecord(record, arrived)?.copies
+  expect(copies?.map((copy) => [copy.machine, copy.wasSilent, copy.hasDiverged])).toEqual([['m1', ...marks]])
+})
+
+it.each<[string, Partial<BackupRecord>, string | undefined, string]>([
+  ['a known snapshot', {}, 'a1', 'b2'],
+  ['a named snapshot in a restored cluster', { mayLackSnapshots: true }, 'a1', 'b2'],
+  ['the newest snapshot in a restored cluster', { mayLackSnapshots: true }, undefined, 'a1'],
+])('the restore of %s changes the last good backup only if it knows better', (_, more, wanted, id) => {
+  const restoring = recordWith({ phase: 'install', from: 'm1', to: 'm2', snapshot, wanted })
+  const record = { ...restoring, latest: { id: 'b2', atMs: 5 }, ...more }
+  const seen = { ...nothingSeen, set: record.set, hasUnits: true, ...reports('m2', 'install') }
+  expect(planBackupRecord(record, seen)?.latest?.id).toBe(id)
+})
+
+it.each<[Transfer['kind'], Phase, readonly string[]]>([
+  ['move', 'live', ['m2', 'm1']],
+  ['restore', 'stage', ['m2']],
+  ['move', 'done', []],
+  ['restore', 'failed', []],
+])('a %s in the phase %s gives restic.env to %j', (kind, phase, machines) =>
+  expect(taskSecretsOf(recordWith({ kind, phase, from: 'm1', to: 'm2' })).map(({ machine }) => machine)).toEqual(
+    machines,
+  ),
+)

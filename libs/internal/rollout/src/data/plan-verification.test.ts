@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import type { BackupRecord } from './backup-record.ts'
+import { type BackupRecord, transferPhases } from './backup-record.ts'
 import { type DataFailure, type DataTaskResult, dataFailureSchema } from './data-job.ts'
 import { planVerification, type VerificationObservation } from './plan-verification.ts'
 
@@ -104,3 +104,23 @@ it.each<[string, Partial<VerificationObservation>, string]>([
 it('a machine verifies one set at a time', () => {
   expect(plan(saved, { isVerifying: () => true }).verification?.state).toBe('waiting')
 })
+
+it.each(transferPhases)(
+  'a transfer in the phase %s delays and interrupts a verification, unless it is over',
+  (phase) => {
+    const transfer = { id: '1', kind: 'move', phase, sinceMs: 0, secret } as const
+    const state = phase === 'done' || phase === 'failed' ? 'running' : 'waiting'
+    expect([saved, running].map((record) => plan({ ...record, transfer }).verification?.state)).toEqual([state, state])
+  },
+)
+
+it('restic.env goes to no further machine while the one of the last success can verify', () =>
+  expect(stateOf(plan(done, { nowMs: weekMs, eligible: () => ['m3', 'm2'] }))).toBe('running m2'))
+
+it.each(['no-repository', 'unreachable'] as const)(
+  '%s at a repository on the home is not tried on other machines',
+  (kind) => {
+    const { verification } = fail({ ...running, repositoryHost: { machine: 'm1', isHome: true } }, kind)
+    expect([verification?.state, verification?.failure?.kind]).toEqual(['failed', 'local-repository'])
+  },
+)

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { createFakeCluster, group } from '../../test/fake-cluster.ts'
 import type { StepWait } from '../facts/wait.ts'
 import type { Step } from '../steps.ts'
-import { admitSteps, type Candidate } from './admission.ts'
+import { admitSteps, type Candidate, isOwnJob } from './admission.ts'
 import { keepTimers, observeInstances } from './instances.ts'
 import type { Observation, ObservedMachine, Run } from './observation.ts'
 import { stepKinds } from './step-kinds.ts'
@@ -72,7 +72,7 @@ const interrupting = (unit: string, kind: Step['kind'] = 'restart'): readonly St
 const kinds = Object.keys(stepKinds) as Step['kind'][]
 
 describe.each(kinds)('a step of the kind %s', (kind) => {
-  it.each(Object.entries({ '0': 0, '1': 1, '2': 2, '66%': 1, '67%': 2 }))(
+  it.each(Object.entries({ '0': 0, '1': 1, '2': 2, '0%': 0, '1%': 1, '66%': 1, '67%': 2 }))(
     'with MaxUnavailable=%s is taken by %i of three instances',
     (budget, count) => expect(admit({ kind, budget })).toHaveLength(count),
   )
@@ -207,3 +207,16 @@ describe('an update overlaps the one before it', () => {
     expect(admitNext(facts)).toEqual(admitted)
   })
 })
+
+it.each([
+  ['backup', 'fleet-backup-db.service', true],
+  ['backup', 'db.service', false],
+  ['backup', 'report.service', false],
+  ['restart', 'db.service', true],
+  ['restart', 'fleet-backup-db.service', false],
+  ['restart', 'report.service', false],
+  ['update', 'db.service', false],
+  ['update', 'fleet-backup-db.service', false],
+])('a step of db.service for a %s need not wait for the job %s: %s', (kind, job, expected) =>
+  expect(isOwnJob({ kind: 'restart', unit: 'db.service', cause: Object({ kind }) }, job)).toBe(expected),
+)

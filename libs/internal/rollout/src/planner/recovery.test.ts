@@ -73,3 +73,7 @@ it('a living unit is not restarted if systemd would restart a unit with data wit
   put('db', group('db', 'bad', 'Recover=on-failure', 'MachineOf=api.service', '[Unit]\nRequires=api.service'))
   expect(pass(60)).toEqual(['start api bad', 'start db bad'])
 })
+
+it.each(['Recover=no', '[Service]\nType=oneshot'])('a failed unit with %j is not started again', (line) =>
+  expect(clusterWith('dies', line).pass(20)).toEqual(['start api dies']),
+)
