@@ -1,6 +1,7 @@
 import { toRevision } from '@cluster/kv/internal'
 import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
+import { unitKeys, viewOf } from '../../test/secret-views.ts'
 import { encodeJobObject, encodeUnitText } from '../registry/codec.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createClusterViewReader } from '../registry/view-reader.ts'
@@ -126,4 +127,28 @@ it('running units are protected after a restore, even if its revision is higher 
   generation = 1
   guard.observe(viewWith(20), true)
   expect(guard.protects('a.service')).toBe(true)
+})
+
+it.each([
+  ['inactive', true],
+  ['loaded', false],
+  ['launched', false],
+])('a global unit that is submitted again as %s is still kept: %s', async (targetState, isKept) => {
+  const agent = await live()
+  agent.checkpointer.update({ launched: { 'a.service': hash } })
+  agent.observe(viewWith(900, placed), true)
+  agent.observe(viewWith(1), true)
+  const keys = { ...unitKeys('a.service', '[X-Fleet]\nGlobal=true\n'), 'job/a.service/target-state': targetState }
+  agent.observe(viewOf(keys), false)
+  expect(agent.protects('a.service')).toBe(isKept)
+})
+
+it('a unit that cannot be read after it was submitted again is not taken for a destroyed one', async () => {
+  const agent = await live()
+  agent.checkpointer.update({ launched: { 'a.service': hash } })
+  agent.observe(viewWith(900, placed), true)
+  agent.observe(viewWith(3), true)
+  agent.observe(viewWith(10, submitted), false)
+  agent.observe(viewWith(11, { [keyspace.jobObject('a.service')]: '{' }), false)
+  expect(agent.protects('a.service')).toBe(true)
 })

@@ -44,3 +44,15 @@ it('the sets of an application take turns in creating its repository, until one 
   expect(ordersAmong(first, second).createAfterMs).toBeGreaterThan(0)
   expect(ordersAmong({ ...first, latest }, second).mayCreateRepository).toBe(false)
 })
+
+it.each<Partial<BackupRecord>>([{ latest: { id: '', atMs: 0 } }, { hasRepository: true }])(
+  'no set creates a repository if it, or another set of its application, has %j',
+  (known) => {
+    const mayCreate = (own: BackupRecord, other: BackupRecord) =>
+      ordersOf(own, running, () => ({}), [own, other]).mayCreateRepository
+    expect([mayCreate({ ...first, ...known }, second), mayCreate(first, { ...second, ...known })]).toEqual([
+      false,
+      false,
+    ])
+  },
+)

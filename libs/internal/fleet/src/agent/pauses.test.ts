@@ -1,7 +1,7 @@
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 import { describe, expect, it } from 'vitest'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { backupPauseOf, unitsToPause } from './pauses.ts'
+import { backupPauseOf, pausedUnitsOf, unitsToPause } from './pauses.ts'
 
 const [unit, job] = ['db.service', 'fleet-backup-db.service']
 
@@ -74,4 +74,21 @@ describe.each([
     const runtimes = new Map([unit, ...up].map((name) => [name, stateOf(name)]))
     expect(unitsToPause(moving, runtimes, 'm1')).toEqual(stopped)
   })
+})
+
+it.each<[string, object, string, readonly string[]]>([
+  ['the old machine of a move', { phase: 'final' }, 'm1', [unit, job, 'inner.service']],
+  ['the new machine', { phase: 'install' }, 'm2', [unit, job, 'inner.service']],
+  ['a third machine', { phase: 'install' }, 'm3', [unit, job]],
+  ['the home after a failed restore', { phase: 'failed', keepsStopped: true }, 'm1', [unit, job, 'inner.service']],
+  ['the new machine after a failed restore', { phase: 'failed', keepsStopped: true }, 'm2', [unit, job]],
+  ['the new machine while the units may go back', { phase: 'trial', trialUnits: [unit] }, 'm2', [job]],
+  ['the new machine if there is no way back', { phase: 'switch' }, 'm2', []],
+])('a transfer pauses the right units on %s', (_, transfer, machine, paused) => {
+  const unitWith = (name: string, key: string) =>
+    [name, { name, machine, requirements: {}, settings: { dataKeys: [key] } }] as const
+  const units = new Map([unitWith('inner.service', 'state:db/wal'), unitWith('other.service', 'state:db2')])
+  const set = { units: [unit, job], places: [{ place: { kind: 'state', name: 'db' } }] }
+  const record = Object({ set, transfer: { from: 'm1', to: 'm2', ...transfer } })
+  expect(pausedUnitsOf(Object({ units }), record, machine)).toEqual(paused)
 })

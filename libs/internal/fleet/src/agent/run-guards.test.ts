@@ -62,6 +62,7 @@ it.each<[string, Facts, string, boolean]>([
     true,
   ],
   ['the job, when the change is over', { state: 'activating', request: { mayStart: true } }, job, false],
+  ['a job whose run a forced change may end', { state: 'activating', run: { mayBeEnded: true } }, job, false],
   ['a job that is destroyed', { state: 'activating', isDestroyed: true }, job, false],
 ])('after an acknowledgement, the unload of %s', async (_, facts, unit, isPostponed) => {
   const guards = await openGuards()

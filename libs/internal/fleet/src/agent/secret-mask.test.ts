@@ -30,6 +30,11 @@ it.each([
   ['', 'nothing', 'nothing'],
 ])('the value %j is masked in %j', (value, line, masked) => expect(maskOf(value)(line)).toBe(masked))
 
+it.each(['development', 'staging', 'testing', 'enabled', 'disabled', 'default', 'WARNING'])(
+  'the common word %s in a file is not masked',
+  (word) => expect(maskOf(`A=${word}\nB=1`)(word)).toBe(word),
+)
+
 const hunter = 'hun/ter&2'
 
 it.each([

@@ -107,6 +107,13 @@ it('a value is masked only for the units of its application, also after they hav
   expect(shown).toEqual(['[secret]', '[secret]', 'value of token', 'value of token'])
 })
 
+it('the set of a task is masked in its failure, also if the set belongs to other units here', async () => {
+  const { sets } = start({ grant: complete })
+  sets.assign([{ unit: 'db.service', application: 'shop', sets: [needs.sha256] }])
+  await sets.install(needs, signal)
+  expect((await sets.masker('open-fleet-backup-db.service', needs.sha256))('value of token')).toBe('[secret]')
+})
+
 it('the login for a pull is masked in its errors, and leaves the machine also if the pull fails', async () => {
   const { sets, stored } = start({})
   const pull = sets.withLogin('registry-login.example.org', Buffer.from('ann:hunter22'), async (_, mask) => {

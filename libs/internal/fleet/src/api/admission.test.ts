@@ -1,6 +1,7 @@
 import { waitForPendingYields, yieldToEventLoop } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { createAdmission, userLimits } from './admission.ts'
+import { checkInstanceLimits } from './check-revision.ts'
 
 const never = new Promise<void>(() => undefined)
 const open = (): AbortSignal => new AbortController().signal
@@ -32,4 +33,24 @@ it('a queued request whose client has gone never runs', async () => {
   const queued = admit('eve', client.signal)?.runExclusively(async () => 'ran')
   client.abort('gone')
   await expect(queued).rejects.toBe('gone')
+})
+
+it('the bodies of a user share one limit, and a closed request gives its share back once', () => {
+  const { admit } = createAdmission()
+  const [first, second, foreign] = ['eve', 'eve', 'ann'].map((user) => admit(user, open()))
+  const half = userLimits.bodyBytesMax / 2
+  const requests = [first, first, second, foreign]
+  expect(requests.map((request) => request?.reserveBody(half))).toEqual([true, true, false, true])
+  first?.close()
+  first?.close()
+  expect([2 * half, 1].map((bytes) => second?.reserveBody(bytes))).toEqual([true, false])
+})
+
+it.each<[string, readonly object[], Record<string, number>]>([
+  ['of several groups', [{ replicas: 5000 }, { replicas: 5000 }, {}], {}],
+  ['that scale asks for', [{ replicas: 1 }], { '0@.service': 10_001 }],
+  ['with their own names', [{ replicas: 10_000, instances: [{ instance: 'a' }] }], {}],
+])('the instances %s count for the limit of a revision', (_, given, scale) => {
+  const groups = given.map((group, at) => Object({ name: `${at}@.service`, text: '', ...group }))
+  expect(checkInstanceLimits({ groups, sources: [] }, scale)).toMatchObject({ limit: 'instances', count: 10_001 })
 })

@@ -17,6 +17,17 @@ it.each<Row>([
   ['all instances are ready', 'done', [{}, {}], 'ready'],
   ['the previous revision serves after a failure', 'rolled-back', [{}], 'ready'],
   ['a backup pauses an instance', 'done', [down('waiting', { kind: 'paused', text: '' })], 'ready'],
+  ['a running job pauses a timer', 'done', [down('waiting', { kind: 'job-runs', text: '' })], 'ready'],
+  ['a restore of its own unit pauses it', 'done', [down('waiting', { kind: 'paused', text: '', about: '0' })], 'ready'],
+  [
+    'a restore of another application pauses it',
+    'done',
+    [down('waiting', { kind: 'paused', text: '', about: 'net' })],
+    'degraded',
+  ],
+  ['an instance awaits its rollback', 'rolling-back', [down('outdated')], 'updating'],
+  ['an instance keeps crashing in its step', 'rolling', [{ ...down('restarting'), step: 'update' }], 'degraded'],
+  ['an instance was stopped by hand', 'stuck', [{}, stopped], 'updating'],
   ['an instance keeps crashing', 'done', [{}, down('restarting')], 'degraded'],
   [
     'a ready instance has failed to reload',
@@ -51,4 +62,17 @@ it.each<Row>([
     ({ unit }: ApplicationInstance) =>
       given[Number(unit)]?.[key] === true
   expect(healthOf({ ...update, groups }, { isStopped: fact('isStopped'), isNewRun: fact('isNewRun') })).toBe(health)
+})
+
+it.each([
+  [{ name: 'fleet-backup-db.timer' }, 'stopped'],
+  [{ name: 'report.service', isLoadOnly: true }, 'stopped'],
+  [{ name: 'report.timer' }, 'degraded'],
+])('if only %j was not stopped, the application is %s', (other, health) => {
+  const groupOf = (group: { readonly name: string }, given: Given) =>
+    Object({ ...group, instances: [{ unit: group.name, role: 'regular', ...given }] })
+  const groups = [groupOf({ name: 'db.service' }, stopped), groupOf(other, down('running'))]
+  expect(
+    healthOf({ state: 'done', groups }, { isStopped: ({ unit }) => unit === 'db.service', isNewRun: () => false }),
+  ).toBe(health)
 })

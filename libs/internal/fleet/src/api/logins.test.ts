@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { authenticate } from './access.ts'
 import { createLoginLimiter, type LoginResult } from './logins.ts'
 
 function start() {
@@ -67,3 +68,37 @@ it('a flood from many addresses queues at most 32 hashes', async () => {
   await atOnce(100, (at) => login(at, `user${at}`, 'guess'))
   expect(state.hashes).toBe(32)
 })
+
+/** The roles of `ann`, who was an admin when the store was last read for an outage, and is a viewer now. */
+async function rolesOf(request: object, more?: object, isOn = true) {
+  const rulesWith = (role: string) => ({ isOn, users: new Map([['ann', { roles: [role], passwordId: 'ann' }]]) })
+  const context = {
+    ...{ nowMs: () => 0, isServing: () => true, readAccess: async () => rulesWith('viewer') },
+    lastSeenAccess: () => rulesWith('admin'),
+    logins: createLoginLimiter({ monotonicMs: () => 0, compare: async () => true }),
+    ...more,
+  }
+  const caller = await authenticate(Object(context), Object({ method: 'GET', headers: [], ...request }))
+  return caller.kind === 'user' ? caller.roles : caller.kind
+}
+const overTls = { kind: 'tcp', address: '10.0.0.9', isSecure: true }
+const withPassword = { peer: overTls, headers: [['Authorization', `Basic ${btoa('ann:right')}`]] }
+
+it.each([
+  ['GET', true, 'viewer'],
+  ['GET', false, 'admin'],
+  ...['PUT', 'POST', 'PATCH', 'DELETE'].map((method): [string, boolean, string] => [method, false, 'viewer']),
+])('remembered roles apply only to reads during an outage: %s, while serving is %s', async (method, isServing, role) =>
+  expect(await rolesOf({ ...withPassword, method }, { isServing: () => isServing })).toEqual([role]),
+)
+
+it('while access control is off, TLS without a certificate gives only the rights of a valid credential', async () => {
+  const requests = [{ peer: overTls }, { peer: overTls, headers: [['Authorization', 'Bearer made-up']] }, withPassword]
+  expect(await Promise.all(requests.map((request) => rolesOf(request, {}, false)))).toEqual([
+    'guest',
+    'stranger',
+    ['viewer'],
+  ])
+})
+
+it('an agent accepts no password', async () => expect(await rolesOf(withPassword, { agent: 'm1' })).toBe('stranger'))
