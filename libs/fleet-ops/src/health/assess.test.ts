@@ -3,7 +3,10 @@ import { type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api'
 import { parseUnitOptions } from '@cluster/testing/support/api-cluster'
 import { describe, expect, it } from 'vitest'
 import { machinesById } from '../cluster/machine-label.ts'
+import { readApplicationHealth } from './application-health.ts'
 import { assessCluster } from './assess.ts'
+import { readClusterFacts } from './facts.ts'
+import { jobProblems } from './job-checks.ts'
 import type { Finding, ProblemKind, UnitFinding } from './problem.ts'
 
 /** How a cluster differs from a healthy one with the members m1, m2 and m3. */
@@ -288,4 +291,95 @@ describe('a unit', () => {
     if (problem === undefined) return
     expect(Object.entries(work).flatMap(([name, each]) => (problemIn(each) ? [] : name))).toEqual(excuses)
   })
+
+  const withReport = (report: object) => ({ state: { activeState: 'active', report } })
+  it.each<[string, object, keyof typeof work, boolean]>([
+    [
+      'is starting its health check',
+      { kind: 'not-ready', ...withReport({ health: { status: 'starting' } }) },
+      'step',
+      true,
+    ],
+    ['fails its health check', { kind: 'not-ready', ...withReport({ health: { status: 'failing' } }) }, 'step', false],
+    [
+      'has stopped for a reason',
+      { kind: 'stopped', ...withReport({ reason: { kind: 'ended', text: '' } }) },
+      'step',
+      false,
+    ],
+    ['is global, and down on another machine', { kind: 'stopped', isGlobal: true, machineId: 'm3' }, 'step', false],
+    ['is a stray on another machine', { kind: 'stray', machineId: 'm3' }, 'step', false],
+    ['is down on another machine', { kind: 'stopped', machineId: 'm3' }, 'reboot', false],
+    [
+      'cannot fetch its image',
+      { kind: 'pulling', ...withReport({ fetch: { reason: { text: '' } } }) },
+      'update',
+      false,
+    ],
+  ])('that %s is excused by work or not', (_, health, name, isExcused) => {
+    const healths = () => [Object({ name: unit, machineId: 'm2', ...health })]
+    const { problems } = assessCluster(factsOf(work[name]), Object({ healths }))
+    expect(problems.some(({ about }) => about === unit)).toBe(!isExcused)
+  })
+})
+
+it.each<[string, string, string, object, string | undefined]>([
+  ['interrupted', 'launched', 'inactive', {}, 'interrupted'],
+  ['interrupted', 'loaded', 'inactive', {}, 'interrupted'],
+  ['interrupted', 'loaded', 'activating', {}, 'interrupted'],
+  ['interrupted', 'inactive', 'inactive', {}, undefined],
+  ['failed', 'loaded', 'inactive', {}, 'run-failed'],
+  // The state of the unit shows these failures.
+  ['failed', 'loaded', 'failed', {}, undefined],
+  ['failed', 'loaded', 'inactive', { reason: {} }, undefined],
+  ['failed', 'loaded', 'activating', { restartLoop: {} }, undefined],
+])(
+  'a job whose last run is %s, and which is %s and %s with %j, has the problem %s',
+  (result, targetState, activeState, report, code) => {
+    const run = (machineId: string, result: string) => ({ machineId, result, atMs: 0 })
+    const job = { name: 'job.service', machineId: 'm1' }
+    const units = [
+      { ...job, options: [], targetState, lastRuns: [run('m1', 'success'), run('m2', result)] },
+      { name: 'job.timer', options: [] },
+    ]
+    const states = [{ ...job, activeState, subState: '', report }]
+    expect(jobProblems(Object({ units, states, applications: [] })).map((problem) => problem.code)).toEqual(
+      code ? [code] : [],
+    )
+  },
+)
+
+it.each([
+  ...['store', 'listMachines', 'listUnits', 'listStates', 'listKnownMachines', 'engine', 'brake', 'anomalies'],
+  ...['certificates', 'listApplications', 'listHomes', 'listSteps', 'listSecrets'],
+])('status reports that fleetd has not answered %s, and does not take that for an empty answer', async (failing) => {
+  const answer = async (method: string | symbol) => {
+    if (method === failing) throw new Error('EIO')
+    return method === 'store' ? { mayFail: 1 } : []
+  }
+  const fleet = new Proxy({}, { get: (_, method) => () => answer(method) })
+  expect((await readClusterFacts(Object({ fleet }))).unanswered).toMatchObject([{ error: 'EIO' }])
+})
+
+it.each<[string, object, boolean]>([
+  ['is ready', {}, true],
+  ['is updating', { health: 'updating', state: 'rolling' }, true],
+  ['is stopped', { health: 'stopped', groups: [] }, true],
+  ['is degraded', { health: 'degraded' }, false],
+  ['is halted', { state: 'halted' }, false],
+  ['was rolled back', { state: 'rolled-back' }, false],
+  ['is stuck', { health: 'updating', state: 'rolling', isStuck: true }, false],
+  [
+    'has a spare that keeps crashing',
+    { groups: [{ ...web, instances: [{ role: 'spare', status: { kind: 'restarting' } }] }] },
+    false,
+  ],
+  ['has lost a large file', { leastCopied: { path: 'big', copies: 0, failures: [] } }, false],
+  ['has a failed backup', { groups: [{ ...web, name: 'fleet-backup-db.service', instances: [] }] }, false],
+])('the status of an application that %s is healthy or not', async (_, more, isHealthy) => {
+  const lastRun = { endedAtMs: 1, failure: { kind: 'failed', text: 'no' } }
+  const backups = [{ application: 'shop', unit: 'db.service', job: 'fleet-backup-db.service', copies: [], lastRun }]
+  const fleet = { listUnits: async () => [], store: async () => undefined, listHomes: async () => ({ backups }) }
+  const status = { name: 'shop', health: 'ready', state: 'done', newest, groups: [{ ...web, instances: [] }], ...more }
+  expect((await readApplicationHealth(Object({ fleet }), Object(status))).isHealthy).toBe(isHealthy)
 })
