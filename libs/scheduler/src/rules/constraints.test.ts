@@ -1,3 +1,4 @@
+import { readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { describe, expect, it } from 'vitest'
 import { applyTasks } from '../apply-tasks.ts'
 import { explain } from '../explain/explain.ts'
@@ -9,7 +10,11 @@ import { fleetPolicy, fleetRankOnly, type Policy } from '../policy.ts'
 import { planRebalance } from '../rebalance/plan-rebalance.ts'
 import { unitFromText } from '../unit-from.ts'
 import { checkPlan } from './check-plan.ts'
+import { isConflict } from './conflict.ts'
 import { type PlacementFacts, withConstraints } from './constraints.ts'
+import type { DataCopy } from './data-homes.ts'
+import { computeTargetUnits } from './target-units.ts'
+import { withTriggerAffinity } from './trigger-affinity.ts'
 
 const unit = (name: string, lines: string, machine?: string): Unit =>
   unitFromText(`${name}.service`, `[X-Fleet]\n${lines.replaceAll('; ', '\n')}\n`, { machine })
@@ -284,4 +289,199 @@ describe('each way to another machine', () => {
     const fitting = ['', 'MachineMetadata=k=v; MachineLabel=k=v; SecretOnly=k=v; Port=80; MaxPer=rack=1 machine=1']
     for (const lines of fitting) expect(arrives([lines, {}]), lines).toBe(true)
   })
+})
+
+const loaded = (each: Unit): Unit => ({ ...each, targetState: 'loaded' })
+const oneshot = '[Service]; Type=oneshot'
+
+describe.each(['MachineMetadata=k=v', 'MachineLabel=k=v', 'SecretOnly=k=v', 'MachineLabel=k=v; SecretOnly=k=v'])(
+  'with %s, on a machine that has lost the label,',
+  (key) => {
+    const labelled = { id: 'm2', metadata: { k: 'v' }, apiMetadata: { k: 'v' } }
+    const web = (lines = '') => unit('web', `${key}; ${lines}`, 'm1')
+    const follower = (lines: string) => unit('side', `MachineOf=web.service; ${lines}`, 'm1')
+
+    it.each<[string, readonly Unit[]]>([
+      ['a unit with a budget', [web('MaxUnavailable=1')]],
+      ['a oneshot', [web(oneshot)]],
+      ['the companion of a unit with a budget', [web(), follower('MaxUnavailable=1')]],
+      ['the companion of a oneshot', [web(), follower(oneshot)]],
+    ])('%s waits for a step, unless it has restricted secrets or its own text has changed', (_, units) => {
+      const stays = key.includes('SecretOnly') ? undefined : 'm1'
+      expect(placed(machines('m1'), units)['web']).toBe(stays)
+      expect(placed(machines('m1'), units, { requiresNewLabels: () => true })['web']).toBeUndefined()
+      const state = stateOf([...machines('m1'), labelled], units)
+      const machineAfter = (defersPlannedMoves: boolean) =>
+        planCluster(state, { defersPlannedMoves }).placement.get('web.service')
+      expect([machineAfter(true), machineAfter(false)]).toEqual([stays ?? 'm2', 'm2'])
+    })
+
+    it.each([
+      ['a plain unit', web()],
+      ['a stopped unit with a budget', loaded(web('MaxUnavailable=1'))],
+    ])('%s leaves at once', (_, each) => expect(placed(machines('m1'), [each])).toEqual({ web: undefined }))
+  },
+)
+
+it.each([
+  ['a budget', 'MaxUnavailable=1'],
+  ['a oneshot', oneshot],
+])('neither a drain nor Replaces= moves the companions of %s without a step', (_, lines) => {
+  const names = ['a', 'b', 'c']
+  for (const held of names) {
+    const units = names.map((name, at) =>
+      unit(name, `${at === 0 ? '' : `MachineOf=${names[at - 1]}.service`}; ${name === held ? lines : ''}`, 'm1'),
+    )
+    expect(placed(machines('m2'), units, { draining: new Set(['m1']) }), held).toEqual({ a: 'm1', b: 'm1', c: 'm1' })
+    const replaced = stateOf(machines('m1', 'm2'), [...units, unit('new', 'Replaces=a.service', 'm1')])
+    expect(planCluster(replaced, { defersPlannedMoves: true }).tasks, held).toEqual([])
+    expect(planCluster(replaced).placement.get('c.service'), held).toBe('m2')
+  }
+})
+
+describe('two units that exclude each other', () => {
+  const run = (options: string) => `[Service]; ExecStart=/usr/bin/docker run ${options} nginx; [X-Fleet]`
+  const causes: readonly (readonly [cause: string, one: string, other: string])[] = [
+    ['Conflicts= of the first', 'Conflicts=x.service z.service', ''],
+    ['Conflicts= of the second', '', 'Conflicts=x.service a.service'],
+    ['their second ports', 'Port=one:81; Port=two:80', 'Port=one:82; Port=two:80'],
+    ['a UDP port', 'Port=53/udp', run('-p 53:53/udp')],
+    ['their second published ports', run('-p 81:1 -p 80:2'), run('-p 82:1 -p 80:2')],
+    ['Port= beside a published port', `${run('-p 81:1')}; Port=80`, 'Port=80'],
+    ['a container name', run('--name worker'), run('--name worker')],
+    ['a container name beside a published port', run('--name worker -p 81:1'), run('--name worker -p 82:1')],
+  ]
+
+  it.each(causes)('by %s never share a machine', (_, one, other) => {
+    expect(placed(machines('m1'), [unit('a', one), unit('z', other)])).toEqual({ a: 'm1', z: undefined })
+    expect(isConflict(unit('a', one), unit('z', other))).toBe(true)
+  })
+
+  it.each<[string, string, string, Partial<PlacementFacts>]>([
+    ['a budget against none', '', 'MaxUnavailable=1', {}],
+    ['Sticky=yes against a budget', 'MaxUnavailable=1', 'Sticky=yes', {}],
+    ['a stored home against a budget', 'MaxUnavailable=1', '', { homes: new Map([['z.service', 'm1']]) }],
+  ])('are separated alike by the engine and the agent, and %s stays', (_, loser, winner, facts) => {
+    for (const [cause, one, other] of causes) {
+      const units = [unit('a', `${one}; ${loser}`, 'm1'), unit('z', `${other}; ${winner}`, 'm1')]
+      expect(placed(machines('m1'), units, facts), cause).toEqual({ a: undefined, z: 'm1' })
+      const { refused } = computeTargetUnits(stateOf([], units, facts), { id: 'm1', metadata: {} })
+      expect(refused, cause).toMatchObject([{ unit: 'a.service' }])
+    }
+  })
+
+  it.each([
+    ['Port=', 'Port=80', undefined],
+    ['the container that a oneshot replaces', `${oneshot}; ${run('--replace --name worker')}`, undefined],
+    ['the container name of a service', run('--name worker'), 'm1'],
+  ])('by %s stay apart while one is stopped, except for the container of a service', (_, lines, machine) =>
+    expect(placed(machines('m1'), [loaded(unit('a', lines, 'm1')), unit('z', lines)])['z']).toBe(machine),
+  )
+})
+
+it.each([
+  'MachineMetadata=k=v; MachineMetadata=z=',
+  'MachineMetadata=z=none; MachineMetadata=z=',
+  'MachineLabel=k=v z=',
+  'SecretOnly=k=v z=',
+])('a unit that fits nowhere holds up none that differs only in the end of %s', (lines) => {
+  const labels = { k: 'v', z: 'b' }
+  const live = [{ id: 'm1', metadata: labels, apiMetadata: labels }]
+  expect(placed(live, [unit('a', `${lines}a`), unit('b', `${lines}b`)])).toEqual({ a: undefined, b: 'm1' })
+})
+
+it.each(['MachineMetadata', 'MachineLabel', 'SecretOnly'])(
+  'an agent runs a global unit only with all of %s=',
+  (key) => {
+    const state = stateOf([], [unit('edge', `Global=true; ${key}=k=v z=a`)])
+    const runsWith = (labels: Machine['metadata']) =>
+      computeTargetUnits(state, { id: 'm1', metadata: labels, apiMetadata: labels }).units.length
+    expect([runsWith({ k: 'v', z: 'a' }), runsWith({ k: 'v' }), runsWith({ z: 'a' })]).toEqual([1, 0, 0])
+  },
+)
+
+describe.each([
+  ['web.socket', '[Socket]\nListenStream=80', 'web.service'],
+  ['other.socket', '[Socket]\nService=web.service', 'web.service'],
+  ['web.timer', '[Timer]\nOnCalendar=hourly', 'web.service'],
+  ['other.timer', '[Timer]\nUnit=web.service', 'web.service'],
+  ['web.path', '[Path]\nPathExists=/srv', 'web.service'],
+  ['other.path', '[Path]\nUnit=web.service', 'web.service'],
+  ['srv.automount', '[Automount]\nWhere=/srv', 'srv.mount'],
+])('the trigger %s', (name, text, started) => {
+  const written = (unitName: string, unitText: string, targetState: Unit['targetState'] = 'launched') => ({
+    ...unitFromText(unitName, unitText, { targetState }),
+    options: readOptionsOrEmpty(unitText),
+  })
+  const peersOf = (own: string, startedUnit: ReturnType<typeof written>) =>
+    withTriggerAffinity([written(name, `${text}\n${own}`), startedUnit])[0]?.requirements.machineOf
+
+  it.each(['loaded', 'launched'] as const)('follows the %s unit that it starts', (state) =>
+    expect(peersOf('', written(started, '', state))).toEqual([started]),
+  )
+
+  it('follows no unit if either of the two is global', () => {
+    const global = '[X-Fleet]\nGlobal=true\n'
+    expect([peersOf(global, written(started, '')), peersOf('', written(started, global))]).toEqual([[], []])
+  })
+})
+
+it.each<[string, Partial<PlacementFacts>, number]>([
+  ['is free', {}, 1],
+  ['has a stored home', { homes: new Map([['a.service', 'm1']]) }, 0],
+  ['is a spare', { spares: ['a.service'] }, 0],
+])('a rebalance moves a unit only if it may leave: it %s', (_, facts, count) => {
+  const state = stateOf(machines('m1', 'm2'), [unit('a', '', 'm1'), unit('b', 'MachineID=m1', 'm1')], facts)
+  expect(planRebalance(state, { maxMoves: 1 }).moves).toHaveLength(count)
+})
+
+describe('the home of a new sticky unit', () => {
+  const user = (name: string, directories: string, lines = '') =>
+    unit(name, `Sticky=yes; ${lines}; [Service]; StateDirectory=${directories}`)
+  const copy = (name: string, machine: string, data = 'state:db') => ({ unit: name, machine, data })
+  /** Each unit with a copy has its home there. */
+  const homeOf = (heir: Unit, others: readonly Unit[], ...dataCopies: readonly DataCopy[]) => {
+    const homes = new Map(dataCopies.map(({ unit: name, machine }) => [name, machine]))
+    return withConstraints([heir, ...others], { homes, dataCopies })[0]?.constraints?.home?.machine
+  }
+
+  it.each(['db other', 'other db'])('is that of any data in StateDirectory=%s', (directories) =>
+    expect(homeOf(user('new', directories), [], copy('old.service', 'm2'))).toBe('m2'),
+  )
+
+  it('is that of its data also while it is only loaded', () =>
+    expect(homeOf(loaded(user('new', 'db')), [], copy('old.service', 'm2'))).toBe('m2'))
+
+  it('is that of a part that was split off, not that of the directory around it', () => {
+    const copies = [copy('a.service', 'm1'), copy('b.service', 'm2', 'state:db/wal')]
+    expect(homeOf(user('new', 'db/wal'), [], ...copies)).toBe('m2')
+  })
+
+  it('is that of the same instance of a renamed template, and never that of another instance', () => {
+    expect(homeOf(user('new@2', 'db'), [], copy('old@1.service', 'm1'), copy('old@2.service', 'm2'))).toBe('m2')
+    expect(homeOf(user('db@2', 'db'), [user('db@1', 'db')], copy('db@1.service', 'm1'))).toBeUndefined()
+  })
+
+  it('prefers the copy of a companion, then of an unloaded unit, then of a destroyed one', () => {
+    const others = [user('a', 'db'), { ...user('c', 'db'), targetState: 'inactive' as const }, user('d', 'db')]
+    const copies = ['a', 'b', 'c', 'd'].map((name) => copy(`${name}.service`, name))
+    const heir = user('new', 'db', 'MachineOf=d.service')
+    expect(
+      [4, 3, 2, 1].map((count) => homeOf(heir, others.slice(0, count - 1 || 1), ...copies.slice(0, count))),
+    ).toEqual(['d', 'c', 'b', 'a'])
+  })
+
+  const id = '0123456789abcdef0123456789abcdef'
+  it.each([
+    ['MachineMetadata=zone=a', 'MachineMetadata=zone=a zone=b', id],
+    ['MachineMetadata=zone=a zone=b', 'MachineMetadata=zone=a', id],
+    ['MachineMetadata=zone=a', 'MachineMetadata=disk=ssd', id],
+    [`MachineID=${id}`, 'MachineID=01234567', id],
+    ['MachineID=01234567', `MachineID=${id}`, id],
+    ['MachineMetadata=disk=ssd zone=a', 'MachineMetadata=disk=ssd zone=b', undefined],
+    ['Conflicts=x.service old.service', '', undefined],
+    [`MachineID=${id}`, 'MachineID=fedcba98', undefined],
+  ])('with %s, beside a running user with %s, is %s', (lines, ofUser, machine) =>
+    expect(homeOf(user('new', 'db', lines), [user('old', 'db', ofUser)], copy('old.service', id))).toBe(machine),
+  )
 })
