@@ -2,8 +2,9 @@
 import { testMachineId } from '@cluster/testing/internal'
 import { storeMember } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
-import { locateStoreMembers } from '../src/leader/reboots/store-members.ts'
+import { locateStoreMembers, observeGateways } from '../src/leader/reboots/store-members.ts'
 import type { ClusterView } from '../src/registry/cluster-view.ts'
+import { machineRecordCodec } from '../src/registry/codec.ts'
 import { createRebootWorld } from './reboot-world.ts'
 import { service, web } from './rollout-world.ts'
 import { viewOf } from './secret-views.ts'
@@ -176,4 +177,16 @@ it('the last machine that is up keeps to the budgets, unlike a cluster of one ma
   await world.request([0])
   await world.clock.advance(2000)
   expect(await world.queue()).toEqual(['m0 wanted: budget'])
+})
+
+it('a member of the store is recognised by any peer URL, also on a machine that is down', () => {
+  const record = machineRecordCodec.encode({ publicIp: '10.0.0.2', metadata: {}, version: '' })
+  const member = storeMember('e', { peerUrls: ['https://10.9.9.9:2380', 'https://10.0.0.2:2380'] })
+  for (const keys of [machineKeys('m2', { publicIp: '10.0.0.2' }), { 'machines/m2/record': record }])
+    expect(locateStoreMembers(viewOf(keys), [member])).toMatchObject([{ machines: ['m2'] }])
+})
+
+it('a member of a cluster on etcd is healthy only while it is up and not shutting down', () => {
+  const view = viewOf({ ...machineKeys('m1'), ...machineKeys('m2', { shutdown: 'draining' }) })
+  expect(observeGateways(view, ['m1', 'm2', 'm3']).map(({ isHealthy }) => isHealthy)).toEqual([true, false, false])
 })

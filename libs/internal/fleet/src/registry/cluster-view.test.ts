@@ -1,8 +1,12 @@
 import { toRevision } from '@cluster/kv/internal'
+import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { describe, expect, it } from 'vitest'
+import { type Keys, unitKeys, viewOf as viewOfKeys } from '../../test/secret-views.ts'
+import { machineKeys, stateKeys } from '../../test/view-keys.ts'
 import { toSchedulerState, unitCurrentState, unitStatesOnLiveMachines } from './cluster-view.ts'
-import { encodeJobObject, encodeMachine, encodeUnitState, encodeUnitText } from './codec.ts'
+import { encodeJobObject, encodeMachine, encodeUnitState, encodeUnitText, machineRecordCodec } from './codec.ts'
 import { createKeyspace } from './keyspace.ts'
+import { placementFactsOf } from './view-constraints.ts'
 import { createClusterViewReader } from './view-reader.ts'
 
 const keyspace = createKeyspace('/f')
@@ -121,4 +125,38 @@ describe('a view', () => {
     expect([...view.machines.keys()]).toEqual(['m1'])
     expect(view.problems.map(({ key }) => key).sort()).toEqual(['/f/machines/m2/object', '/f/states/a.service/m9'])
   })
+})
+
+it.each([
+  ['MachineMetadata=k=a', 'MachineMetadata=k=b', true],
+  ['MachineLabel=k=a', 'MachineLabel=k=b', true],
+  ['MachineLabel=k=a', 'MachineLabel=k=a z=a', true],
+  ['MachineLabel=k=a', 'MachineLabel=k=a\nMemory=1G', false],
+])('a change from %j to %j requires new labels: %s', (before, after, expected) => {
+  const [name, loaded] = ['web.service', `[X-Fleet]\n${before}\n`]
+  const view = viewOfKeys({
+    ...machineKeys('m1'),
+    ...unitKeys(name, loaded),
+    ...unitKeys(name, `[X-Fleet]\n${after}\n`),
+    ...stateKeys(name, { hash: hashOptions(readOptionsOrEmpty(loaded)) }),
+    [`job/${name}/target`]: 'm1',
+  })
+  expect([...view.units.values()].map((each) => placementFactsOf(view).requiresNewLabels?.(each))).toEqual([expected])
+})
+
+it.each<[string, Keys]>([
+  ['up', machineKeys('m1', { metadata: { rack: 'a', zone: 'a' } })],
+  [
+    'down',
+    {
+      'machines/m1/record': machineRecordCodec.encode({
+        publicIp: '',
+        metadata: { rack: 'a', zone: 'a' },
+        version: '',
+      }),
+    },
+  ],
+])('MaxPer= counts the units of a machine that is %s by its metadata and its labels', (_, keys) => {
+  const { metadataOf } = placementFactsOf(viewOfKeys({ ...keys, 'machines/m1/metadata/rack': 'b' }))
+  expect(metadataOf?.('m1')).toEqual({ rack: 'b', zone: 'a' })
 })

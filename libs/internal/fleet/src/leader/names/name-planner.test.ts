@@ -99,3 +99,9 @@ it.each<[string, Keys, number]>([
   )
   expect(plans.get('web')?.instances).toHaveLength(count)
 })
+
+it.each(['MachineLabel', 'SecretOnly'])('an instance leaves 30 s after its machine has lost a label of %s=', (key) => {
+  const { plan } = beginTerm({ ...withKeys(`${key}=a=1 b=1`), ...stateKeys(unit), 'machines/m1/metadata/a': '1' })
+  const isReadyAt = (nowMs: number) => plan(nowMs)?.some(({ status }) => status === 'ready')
+  expect([isReadyAt(0), isReadyAt(30_000)]).toEqual([true, false])
+})

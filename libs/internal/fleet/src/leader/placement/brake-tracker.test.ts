@@ -134,6 +134,7 @@ describe('the brake across rounds', () => {
     ['has crashed', true, {}],
     ['was only cordoned', true, { 'cordon/m1': '{"drain":false}' }],
     ['was not cleared for its reboot yet', true, rebootSlot('leaving')],
+    ['has crashed after its reboot', true, rebootSlot('settling')],
     ['was drained', false, { 'cordon/m1': '{"drain":true}' }],
     ['reboots in turn', false, rebootSlot('cleared')],
     ['was shut down cleanly', false, record({ isShutDown: true })],

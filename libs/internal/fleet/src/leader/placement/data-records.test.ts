@@ -3,7 +3,7 @@ import { type Keys, unitKeys, viewOf } from '../../../test/secret-views.ts'
 import { encodeMachine, encodeUnitState, type UnitState } from '../../registry/codec.ts'
 import { firstStartOf } from '../../registry/data-copies.ts'
 import type { UnitData } from '../../registry/placement-codecs.ts'
-import { planDataRecords, unitsWithOwnHome } from './data-records.ts'
+import { planDataRecords, unitsWithOwnHome, untilContestedData } from './data-records.ts'
 
 const db = 'db.service'
 const home = { [`homes/${db}`]: 'm1' }
@@ -138,3 +138,41 @@ it.each([
     expect(firstStartOf(viewOf({ ...placedOn('m1', 'Sticky=yes'), ...failed, ...keys }), db)).toBe(status)
   },
 )
+
+it.each<[string, Keys]>([
+  ['runs', {}],
+  ['belongs to another application', { 'job/old.service/target-state': 'loaded', 'job/old.service/app': 'blog' }],
+  ['has its data on another machine', { 'job/old.service/target-state': 'loaded', 'homes/old.service': 'm2' }],
+])('a move leaves the home of a unit with the same data that %s', (_, keys) => {
+  const old = { ...sticky('old.service'), ...record('old.service', 'm1'), ...keys }
+  expect(unitsWithOwnHome(viewOf({ ...old, ...sticky(db), ...record(db, 'm1') }), db)).toEqual([db])
+})
+
+it.each<[string, Keys, boolean]>([
+  ['all its data', {}, true],
+  ['only one of two directories', record('old.service', 'm1', { current: ['state:db', 'state:logs'] }), false],
+  ['only a part of its directory', record(db, 'm1', { current: ['state:db/wal'] }), false],
+  ['data of that name on another machine', { [`homes/${db}`]: 'm2' }, false],
+  ['all but its earlier data', record('old.service', 'm1', { former: [{ data: 'state:x', machine: 'm3' }] }), false],
+  ['all its data while it is only unreadable', { 'job/old.service/object': '{' }, false],
+])('a destroyed unit loses its home only with its last data: another unit has %s', (_, keys, isReleased) => {
+  const writes = plan({ ...sticky(db), ...record(db, 'm1'), ...record('old.service', 'm1') }, keys)
+  expect(writes.some(({ key, unit }) => key === 'home' && unit === 'old.service')).toBe(isReleased)
+})
+
+it.each<[string, Keys, string, number]>([
+  ['the same data', sticky('b.service'), 'm2', 1],
+  ['the same data as its second directory', sticky('b.service', 'other db'), 'm2', 1],
+  ['the second directory of the first', sticky('b.service', 'logs'), 'm2', 1],
+  ['a part of that data', sticky('b.service', 'db/wal'), 'm2', 1],
+  ['the same data, without Sticky=', unitKeys('b.service', '[Service]\nStateDirectory=db\n'), 'm2', 1],
+  ['the same data on the same machine', sticky('b.service'), 'm1', 2],
+  ['other data', sticky('b.service', 'other'), 'm2', 2],
+  ['a copy of its own', sticky('b.service', 'db', `Conflicts=${db}`), 'm2', 2],
+  ['Sticky=no', sticky('b.service', 'db', 'Sticky=no'), 'm2', 2],
+])('one round gives new data one home: a second unit has %s', (_, keys, second, count) => {
+  const schedule = (unit: string, machine: string) =>
+    ({ kind: 'schedule', unit, machine, reason: { kind: 'inactive' } }) as const
+  const view = viewOf({ ...sticky(db, 'db logs'), ...keys })
+  expect(untilContestedData(view, [schedule(db, 'm1'), schedule('b.service', second)])).toHaveLength(count)
+})
