@@ -342,3 +342,29 @@ describe('beside an unhealthy store member, a reboot', () => {
       member: 'm2',
     }))
 })
+
+describe.each(rebootSlotStates)('beside a slot in the state %s', (state) => {
+  const facts = { ...bothAsk, ...holds(state), ...down }
+
+  it('no machine gets the only slot', () => expect(slotsAfter(facts)).toEqual([`m1 ${state}`]))
+
+  it.each([true, false])('no other store member gets a second slot, even by force, if they vote: %s', (votes) => {
+    const storeMembers = () => ['m1', 'm2', 'm3', 'm4', 'm5'].map((name) => member(name, true, votes))
+    const requests = new Map(bothAsk.requests).set('m2', { ...request, atMs: 1, isForced: true })
+    expect(slotsAfter({ ...facts, requests, storeMembers, slotsMax: 2 })).toEqual([`m1 ${state}`])
+  })
+})
+
+it.each([
+  ['an agent beside an unhealthy voter', [member('a'), member('b'), member('c', false)]],
+  ['a member beside an unhealthy learner', [member('m1'), member('a'), member('b'), member('c', false, false)]],
+  ['a member beside an unhealthy one elsewhere', [member('m1'), member('a'), { ...member('c', false), machines: [] }]],
+])('%s gets no slot', (_, members) => expect(slotsAfter({ storeMembers: () => members })).toEqual([]))
+
+it.each([1, 2, 3])('a machine keeps its slot while instance %i of the three that were ready is not back', (late) => {
+  const cluster = clusterWith(['m1', 'm1', 'm1'], ['Sticky=yes', 'MaxUnavailable=3'], late)
+  const units = [1, 2, 3].map((number) => ({ unit: `web@${number}.service` }))
+  const slotsWith = (awaited: typeof units) =>
+    slotsAfter({ cluster, ...rebooted, ...holds('settling', { units: awaited }) })
+  expect([slotsWith(units), slotsWith(units.toSpliced(late - 1, 1))]).toEqual([['m1 settling'], []])
+})
