@@ -1,6 +1,6 @@
 /** The rules of admission, on plain records. admission.test.ts runs them with a CA and a store. */
 import { describe, expect, it } from 'vitest'
-import { type Applicant, checkIdIsFree, useToken, verifyToken } from '../src/admission.ts'
+import { type Applicant, checkAddressScope, checkIdIsFree, useToken, verifyToken } from '../src/admission.ts'
 import { emptyRecord, withoutKey } from '../src/ledger.ts'
 import type { MachineRecord, TokenRecord } from '../src/records.ts'
 import { generateJoinToken } from '../src/token.ts'
@@ -105,4 +105,24 @@ describe('a successor', () => {
     expect(second.machine).toBe('b')
     expect(() => join(second.token, { keyId: 'third' })).toThrow('which is its limit')
   })
+})
+
+it.each(['first', 'second', 'third'])('the %s of the three revoked keys of a machine is refused', (keyId) => {
+  const record = { ...revoked, revokedKeyIds: ['first', 'second', 'third'] }
+  const records = new Map(Object.entries({ other: valid, a: record }))
+  expect(() => useToken(token, { machine: 'b', keyId }, records, 0)).toThrow('the key of machine a was revoked')
+})
+
+it.each([
+  ['10.0.0.1', ['10.0.0.2']],
+  ['m1.example.org', ['10.0.0.2']],
+  ['127.0.0.1', ['10.0.0.2', '127.0.0.2']],
+  ['localhost', ['10.0.0.2', '127.0.0.2']],
+  ['169.254.0.1', ['10.0.0.2', '169.254.0.2']],
+])('a member at %s certifies only addresses such as %j', (member, allowed) => {
+  for (const address of ['10.0.0.2', '127.0.0.2', '169.254.0.2', 'm2.example.org']) {
+    const check = expect(() => checkAddressScope(address, member), address)
+    if (allowed.includes(address)) check.not.toThrow()
+    else check.toThrow('cannot reach this machine')
+  }
 })

@@ -18,6 +18,7 @@ import { emptyRecord, withCertificate, withoutKey } from '../src/ledger.ts'
 import { applyTrustUpdate, type ParsedMachineCredentials, type TrustUpdate } from '../src/machine-trust.ts'
 import type { MachineRecord } from '../src/records.ts'
 import { parseReport, renderReport } from '../src/report.ts'
+import { signStatement, verifyStatement } from '../src/signed-statement.ts'
 import { signTrustBundle } from '../src/trust-bundle.ts'
 
 const now = new Date('2030-01-01T12:00:00Z')
@@ -161,6 +162,7 @@ describe('a machine', () => {
     ['for another key', ofOtherKey],
     ['for another address', moved],
     ['for another role', promoted],
+    ['for another machine', ofOtherMachine],
     ['with a forged signature', forged],
   ])('refuses a certificate %s', (_, offered) => expect(serialAfter(before, offered)).toBe(first.serial))
 
@@ -236,4 +238,34 @@ describe('a revocation', () => {
     expect((await revoke([first])).map(({ nextUpdate }) => nextUpdate)).toEqual(
       bothCas.map(({ notAfter }) => notAfter),
     ))
+})
+
+it('a record keeps the last three expired certificates, because the clock may be wrong', () => {
+  const late = { certificate: rotated, ca: newCa.certificate, nowMs: +now + 40 * dayMs, lifetimeMs }
+  const record = withCertificate(recordOf(first, renewed, moved, promoted), { role: 'agent', joinedAtMs: 0 }, late)
+  expect(withoutKey(record).revoked).toMatchObject(
+    [renewed, moved, promoted, rotated].map(({ serial }) => ({ serial })),
+  )
+})
+
+describe.each([
+  ['old', first, oldCa],
+  ['new', rotated, newCa],
+])('during a rotation, a statement with a certificate of the %s CA', (_, certificate, ca) => {
+  const own = { certificate, authorities: bothCas, revocationLists: [oldCrl, newCrl], links: [] }
+  const statement = signStatement('text', own, key)
+
+  it('is trusted only until that CA revokes the certificate', async () => {
+    const crl = await createRevocationList(ca, { revoked: [certificate], now })
+    const revocationLists = ca === oldCa ? [crl, newCrl] : [oldCrl, crl]
+    expect(verifyStatement(statement, own)).toEqual({ machine: 'a', isMember: false, isTrusted: true })
+    expect(verifyStatement(statement, { ...own, revocationLists })?.isTrusted).toBe(false)
+  })
+
+  it.each([
+    ['another text', { text: 'other' }],
+    ['the certificate of another key', { certificate: ofOtherKey.pem }],
+    ['the certificate of a person', { certificate: ofPerson.pem }],
+    ['a forged certificate', { certificate: forged.pem }],
+  ])('has no signer with %s', (_, change) => expect(verifyStatement({ ...statement, ...change }, own)).toBeUndefined())
 })
