@@ -24,6 +24,7 @@ import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { decodeChildren, decodeDer, encodeDer, tags } from '../src/asn1.ts'
 import { dayMs } from '../src/profile.ts'
+import { readCertificateRole } from '../src/role.ts'
 import {
   type AnyCertificate,
   anyCertificate,
@@ -520,3 +521,60 @@ describe('corrupted input', () => {
     )
   })
 })
+
+describe('name constraints', () => {
+  const limits = { permitted: ['example.net', 'example.org'], excluded: ['a.example.org', 'b.example.org'] }
+
+  it.each([
+    ['Web.Example.NET', []],
+    ['web.example.com', ['name-not-allowed']],
+    ['b.example.org', ['name-not-allowed']],
+    ['B.Example.org', ['name-not-allowed']],
+  ])('apply to the second name %s, also through an intermediate without any', (name, kinds) => {
+    const rights = authorityRights()
+    const extensions = [...rights, extension.nameConstraints(limits)]
+    const top = anyCertificate({ subject: 'top', key, issuer: { key }, extensions, now })
+    const low = anyCertificate({ subject: 'low', key, issuer: { certificate: top, key }, extensions: rights, now })
+    for (const certificate of [top, low]) {
+      const leaf = leafOf({
+        issuer: { certificate, key },
+        extensions: serverExtensions.toSpliced(3, 1, anyDnsNames('web.example.org', name)),
+      })
+      expect(checked({ leaf, options: { authorities: [top], intermediates: [low] } })).toEqual(kinds)
+    }
+  })
+})
+
+it.each([
+  ['has expired', 'expired', { from: -30, until: -1 }],
+  ['is not yet valid', 'not-yet-valid', { from: 1, until: 90 }],
+])('a certificate is refused if its root %s', (_, kind, validity) => {
+  const extensions = authorityRights()
+  const certificate = anyCertificate({ subject: 'top', key, issuer: { key }, extensions, now, ...validity })
+  expect(checked({ leaf: leafOf({ issuer: { certificate, key } }), options: { authorities: [certificate] } })).toEqual([
+    kind,
+  ])
+})
+
+it('a certificate is revoked if any list of its authority names it', async () => {
+  const lists = [
+    await createRevocationList(root, { now }),
+    await createRevocationList(middle, { now }),
+    await createRevocationList(middle, { revoked: ['07'], now }),
+  ]
+  for (const revocationLists of [lists, lists.toReversed()])
+    expect(checked({ leaf: leafOf(), options: { revocationLists } })).toEqual(['revoked'])
+})
+
+it.each([
+  [['cluster:agent:a'], 'agent'],
+  [['cluster:member:a', 'cluster:agent:a'], undefined],
+  [['cluster:member:a', 'CLUSTER:agent:a'], undefined],
+  [['cluster:admin:a'], undefined],
+  [['cluster:member:a:b'], undefined],
+])('a certificate with the URIs %j has the role %s', (uris, role) => {
+  const leaf = leafWith(3, extension.subjectAltName(uris.map((value) => ({ kind: 'uri', value }))))
+  expect(readCertificateRole(leaf)?.role).toBe(role)
+})
+
+it('a DNS name gives no role', () => expect(readCertificateRole(named('cluster:member:a'))).toBeUndefined())
