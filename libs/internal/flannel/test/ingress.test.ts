@@ -81,7 +81,9 @@ it('a new vxlan device is down until its port is filtered', async () => {
 })
 
 it.each(['10.0.0.1', '10.0.0.1/8', 'fd00::/8', ''])('%j is not a network to admit', (text) =>
-  expect(() => network.start('10.78.0.11', { config: { allowFrom: [text] } })).toThrow('expected IPv4 networks'),
+  expect(() => network.start('10.78.0.11', { config: { allowFrom: ['192.168.7.0/24', text] } })).toThrow(
+    'expected IPv4 networks',
+  ),
 )
 
 /** The links of the machine, each with its other end in the sender's namespace, and the sender's tunnels. */

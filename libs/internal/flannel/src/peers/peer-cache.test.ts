@@ -5,7 +5,7 @@ import { parseNet4 } from '@cluster/subnet/internal'
 import { beforeEach, expect, it } from 'vitest'
 import { createBackend } from '../backends/create-backend.ts'
 import { createLeaseCache } from '../leases/lease-cache.ts'
-import { extractLocalTopology, type LeaseCheckContext } from './evaluate-lease.ts'
+import { extractLocalTopology, findNetworkOverlap, type LeaseCheckContext } from './evaluate-lease.ts'
 import { createPeerCache, type PeerCache } from './peer-cache.ts'
 
 const subnets = '/net/subnets'
@@ -78,3 +78,42 @@ it('evaluates all leases again after a route change, but not after an unchanged 
   expect(book.peers()).toEqual([])
   expect(told.at(-2)).toBe('10.5.2.0/24 refused: over-route')
 })
+
+it.each([
+  ['a part of', '10.5.2.128-25'],
+  ['more than', '10.5.2.0-23'],
+])('without hardware addresses, a newer lease for %s an older subnet is refused', (_, name) => {
+  read({ '10.5.2.0-24': '10.78.0.2', [name]: '10.78.0.3' })
+  expect(book.peers().map(({ publicIp }) => publicIp)).toEqual(['10.78.0.2'])
+})
+
+it('refuses a lease over any address of the store, and over any part of a local route', () => {
+  const routes = ['10.5.5.0/24', '10.5.6.128/25'].map((destination) => ({
+    destination,
+    device: 'br0',
+    protocol: 'kernel',
+  }))
+  const stores = ['fd00::1', '10.5.2.1', '10.5.3.200']
+  book.look(extractLocalTopology({ ...onLink, routes: [...onLink.routes, ...routes] }, local, stores))
+  read(Object.fromEntries([2, 3, 4, 5, 6].map((at) => [`10.5.${at}.0-24`, `10.78.0.${at}`])))
+  expect(book.peers().map(({ subnet }) => subnet)).toEqual(['10.5.4.0/24'])
+})
+
+it('a route inside the network is an overlap on each kind of device that leads outside, and on no other', () => {
+  const overlapsOn = (device: string) => (kind: string) => {
+    const links = [{ name: device, kind, mtu: 1500, up: true }]
+    const routes = [{ destination: '10.5.9.0/24', device, protocol: 'kernel' }]
+    return findNetworkOverlap({ ...emptyNetworkState, links, routes }, local, []) !== undefined
+  }
+  const outward = ['', 'vlan', 'bond', 'team', 'macvlan', 'ipvlan']
+  const kinds = [...outward, 'bridge', 'veth', 'dummy']
+  expect([kinds.filter(overlapsOn('other0')), kinds.filter(overlapsOn(external.device))]).toEqual([outward, kinds])
+})
+
+it.each([{ interfaceAddress: '10.5.9.9' }, { publicIp: '10.5.9.9' }])(
+  'the network may not hold the own address %j',
+  (address) => {
+    const inside = { ...local, external: { ...external, ...address } }
+    expect(findNetworkOverlap(onLink, inside, [])?.message).toContain('holds the address 10.5.9.9')
+  },
+)
