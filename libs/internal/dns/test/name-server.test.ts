@@ -563,3 +563,33 @@ describe('on sockets', () => {
     await expect(open({ listen: { address: local, port } })).rejects.toMatchObject({ code: 'dns/listen' })
   })
 })
+
+it('an instance that is not ready is in no address record and no SRV record, of any port', () => {
+  const ports = [
+    { name: 'http', protocol: 'tcp', port: 80 },
+    { name: 'admin', protocol: 'tcp', port: 81 },
+  ] as const
+  const web = [1, 2].map((at) => ({
+    label: `${at}`,
+    addresses: [`10.0.0.${at}`, `fd00::${at}`],
+    ports,
+    isReady: at === 2,
+  }))
+  const { respond } = createWorld({}, { zone: { web } })
+  const ask = (name: string, type: RecordType) =>
+    read(respond(queryFor(`${name}.cluster.internal`, type), local, 'udp')).data
+  expect([ask('web', 'A'), ask('web', 'AAAA'), ask('1.web', 'AAAA')]).toEqual([['10.0.0.2'], ['fd00::2'], ['fd00::1']])
+  for (const { name, port } of ports)
+    expect(ask(`_${name}._tcp.web`, 'SRV')).toMatchObject([{ port, target: '2.web.cluster.internal' }])
+})
+
+it('a zone file loses every kind of port and address that DNS cannot carry', () => {
+  const good = { name: 'a', protocol: 'tcp', port: 65_535 }
+  const changes = [{ port: 0 }, { port: 1.5 }, { port: '80' }, { port: 65_536 }, { protocol: 'sctp' }, { name: 'a.b' }]
+  const ports = [...changes, { name: 'a'.repeat(64) }, {}].map((change) => ({ ...good, ...change }))
+  const web = [{ label: '1', addresses: ['fe80::1%eth0', 'fd00::1'], ports, isReady: 'false' }]
+  expect(parseZoneFile(JSON.stringify({ names: { web } }))).toEqual({
+    ok: true,
+    value: { web: [{ label: '1', addresses: ['fd00::1'], ports: [good], isReady: false }] },
+  })
+})
