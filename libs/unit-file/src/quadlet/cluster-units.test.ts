@@ -99,16 +99,24 @@ it('containers: a path with a space is shipped', () => {
   expect(draft.beside).toEqual(['my pages'])
 })
 
-it.each(['EnvironmentFile=../common.env', 'Volume=../data:/data', 'Volume=..:/data', 'Volume=../data:/data:ro'])(
-  'containers: %s leads out of the folder, and is refused',
-  (line) => {
-    const { problems } = translateQuadletSet(
-      setOf({ 'web.container': `[Container]\nImage=docker.io/library/nginx\n${line}\n` }),
-    )
-    expect(problems).toMatchObject([{ severity: 'error', path: 'web.container', line: 3 }])
-    expect(problems[0]?.message).toContain('lies outside the folder')
-  },
-)
+it.each([
+  'EnvironmentFile=../common.env',
+  'Volume=../data:/data',
+  'Volume=..:/data',
+  'Volume=../data:/data:ro',
+  'Volume=./../x:/x',
+  'Volume=./a/../../x:/x',
+  'Volume=\\\n../x:/x',
+  'Mount=type=bind,source=../x,target=/x',
+  'Mount=type=bind,src=./../x,target=/x',
+  'EnvironmentFile=a.env b/../../x.env',
+])('containers: %s leads out of the folder, and is refused', (line) => {
+  const { problems } = translateQuadletSet(
+    setOf({ 'web.container': `[Container]\nImage=docker.io/library/nginx\n${line}\n` }),
+  )
+  expect(problems).toMatchObject([{ severity: 'error', path: 'web.container', line: 3 }])
+  expect(problems[0]?.message).toContain('lies outside the folder')
+})
 
 it.each([
   ['web.container', ['db.service', 'web.service']],

@@ -8,12 +8,14 @@ import { findLocalData } from '../fleet/local-data.ts'
 import { readOptionsOrEmpty } from '../fleet/read-options.ts'
 import { hashOptions } from '../fleet/unit-hash.ts'
 import { decodeBytes } from '../syntax/byte-text.ts'
+import { relaxedEscapeWordSyntax, wordsUntilError } from '../syntax/words.ts'
 import { asPeer, checkColocation, colocationLines, placementLines, stickyLines } from './colocation.ts'
 import { type ClusterUnits, checkRecreation, ownerOfUnit, unitOptionValue } from './existing-units.ts'
 import { type LocalFile, renderFileWriterService } from './files-unit.ts'
 import { type FolderUnit, valuesOfKey } from './folder-unit.ts'
 import { dependsOnImpliedSettings, impliedSettingLines } from './implied-settings.ts'
 import { fileError, isError, type QuadletProblem } from './problem.ts'
+import { type QuadletLine, readSections, type Section } from './sections.ts'
 import { isCopyOfSharedNetwork, linkSharedResources, standInsFor } from './shared-resources.ts'
 import { isQuadletFile, type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
 import { fileNameOf, findSourceLine, isDropInPath, selectUnitSources, systemdDropInsOf } from './unit-sources.ts'
@@ -206,16 +208,39 @@ function checkNestedPaths(
 }
 
 /** Reports references to paths outside the directory, because only its contents are shipped. */
-const outsideOf = ({ path, text }: QuadletFile): readonly QuadletProblem[] =>
-  text.split('\n').flatMap((line, index): readonly QuadletProblem[] => {
-    const [, named] =
-      /^\s*(?:Volume|EnvironmentFile|Yaml|ConfigMap)\s*=\s*"?(\.\.(?:\/[^\s:"]*)?)(?:[\s:"]|$)/.exec(line) ?? []
-    const depth = path.split('/').length - (isDropInPath(path) ? 2 : 1)
-    const isInside = (named?.match(/(?:^|\/)\.\.(?=\/|$)/g)?.length ?? 0) <= depth
-    const message = `${named} lies outside the folder, and is not copied`
-    const remedy = 'move it into the folder of the Quadlet files, or write an absolute path that exists on the machines'
-    return isInside ? [] : [fileError('missing-file', path, index + 1, message, remedy)]
-  })
+function outsideOf({ path, text }: QuadletFile): readonly QuadletProblem[] {
+  const sections: Section[] = []
+  readSections(path, text, sections)
+  const depth = path.split('/').length - (isDropInPath(path) ? 2 : 1)
+  return sections
+    .flatMap(({ lines }) => lines)
+    .flatMap((line) => {
+      const named = hostPathsOf(line).find((each) => !/^[/%]/.test(each) && leavesFolder(each, depth))
+      if (named === undefined) return []
+      const message = `${named} lies outside the folder, and is not copied`
+      const remedy =
+        'move it into the folder of the Quadlet files, or write an absolute path that exists on the machines'
+      return [fileError('missing-file', path, line.line, message, remedy)]
+    })
+}
+
+/** The paths of the machine that a line names. */
+function hostPathsOf({ key = '', value }: QuadletLine): readonly string[] {
+  const { words } = wordsUntilError(value, relaxedEscapeWordSyntax)
+  if (key === 'Volume') return value.replace(/^"/, '').split(':', 1)
+  if (key === 'Mount') return words.flatMap((word) => word.match(/(?<=(?:^|,)"?(?:source|src)=)[^,"]*/g) ?? [])
+  return /^(?:EnvironmentFile|Yaml|ConfigMap)$/.test(key) ? words : []
+}
+
+/** Whether a relative path leads above the folder, from a directory `depth` levels below it. */
+function leavesFolder(path: string, depth: number): boolean {
+  let level = depth
+  for (const part of path.split('/').filter((each) => each !== '' && each !== '.')) {
+    level += part === '..' ? -1 : 1
+    if (level < 0) return true
+  }
+  return false
+}
 
 /**
  * Produces the cluster units and their problems. If there is an error, there are no units.
