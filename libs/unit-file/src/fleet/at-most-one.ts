@@ -23,15 +23,27 @@ export function readAtMostOne(unitName: string, options: readonly UnitOption[]):
   if (!hasAtMostOne(unitName, options)) return undefined
   const service = options.filter(({ section }) => section === 'Service')
   const timeout = service.findLast(({ name }) => isStopTimeoutKey(name))
+  const commands = service
+    .filter(({ name }) => name.startsWith('ExecStart'))
+    // A pod has a name too, but is no container.
+    .map(({ value }) => value.replaceAll('\\\n', ' ').replace(/\spod\s+(?:create|start)\s/g, ' pod '))
+  const created = commands
+    .flatMap((command) => findContainerRunCommands(command, ['run', 'create']))
+    .flatMap((run) => findNamedContainer(unitName, run) ?? [])
+  const started = commands
+    .flatMap((command) => findContainerRunCommands(command, ['start']))
+    .flatMap((start) => startedNamesOf(start).flatMap((name) => toContainer(unitName, start.client, name) ?? []))
   return {
     graceMs: stopTimeoutToGraceMs(timeout?.value ?? '') ?? defaultGraceMs,
-    containers: service
-      .filter(({ name }) => name.startsWith('ExecStart'))
-      // A pod has a `--name` too, but is no container.
-      .map(({ value }) => value.replaceAll('\\\n', ' ').replace(/\spod\s+create\s/g, ' pod '))
-      .flatMap((command) => findContainerRunCommands(command, ['run', 'create']))
-      .flatMap((run) => findNamedContainer(unitName, run) ?? []),
+    containers: [...new Map([...created, ...started].map((each) => [`${each.client} ${each.name}`, each])).values()],
   }
+}
+
+/** The operands of `docker start`, up to the next command or redirection of a script. */
+function startedNamesOf({ options, image, args }: ContainerRunCommand): readonly string[] {
+  const [own = ''] = [...options, image, ...args].join(' ').split(/[;&|)`#]|(?: \d)?[<>]|\$\(/, 1)
+  const takesValue = (flag = ''): boolean => /^(?:-f|--filter|--detach-keys|--checkpoint(?:-dir)?)$/.test(flag)
+  return own.split(' ').filter((word, at, words) => !word.startsWith('-') && !takesValue(words[at - 1]))
 }
 
 /** Like `readAtMostOne`, from the text of a unit file. */
@@ -52,7 +64,10 @@ export function findNamedContainer(
   unitName: string,
   run: ContainerRunCommand,
 ): AtMostOneSettings['containers'][number] | undefined {
-  const { client } = run
-  const name = expandUnitSpecifiers(unitName, containerRunOptionValue(run, 'name') ?? '')
+  return toContainer(unitName, run.client, containerRunOptionValue(run, 'name') ?? '')
+}
+
+function toContainer(unitName: string, client: string, written: string) {
+  const name = expandUnitSpecifiers(unitName, written)
   return /^\w[\w.-]*$/.test(name) && /^[\w./-]+$/.test(client) ? { client, name } : undefined
 }
