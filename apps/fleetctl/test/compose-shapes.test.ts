@@ -244,6 +244,28 @@ describe('lint', () => {
   })
 })
 
+describe('beside a writable mount of the whole project', () => {
+  const project = (web: string) => ({
+    'shop/compose.yaml': `services:
+  app: {image: localhost/app, volumes: [".:/app"]}
+  web: {image: localhost/web, ${web}}
+configs: {inline: {content: hello}, file: {file: nginx/a.conf}}`,
+    'shop/nginx/a.conf': 'a',
+  })
+
+  it('configs and read-only mounts are accepted', async () => {
+    const { run } = await open(project('configs: [inline, file], volumes: ["./nginx:/n:ro"]'))
+    expect(await run('apply --yes shop/')).toContain('is done')
+  })
+
+  it('another writable mount is refused', async () => {
+    const { run } = await open(project('volumes: ["./nginx:/n"]'))
+    expect(await run('apply --yes shop/', 1)).toMatch(
+      /compose.yaml:3: .*nginx lies inside the whole directory.*mount only its subdirectories/s,
+    )
+  })
+})
+
 describe('a project with data', () => {
   const project = (web: string, db = '') => `services:
   web: {image: localhost/web, restart: always, ${web}}

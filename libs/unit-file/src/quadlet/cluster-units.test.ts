@@ -84,6 +84,13 @@ it('containers: a build context inside a writable mount is refused, because all 
   expect([units, problems[0]]).toMatchObject([[], { path: 'b.build', line: 4, kind: 'bad-value' }])
 })
 
+it('containers: a read-only path inside a writable mount is refused, because all files share one directory', () => {
+  const text = '[Container]\nImage=docker.io/library/nginx\nVolume=./site:/site\nVolume=./site/in:/in:ro\n'
+  const draft = translateQuadletSet(setOf({ 'a.container': text }))
+  const { units, problems } = buildClusterUnits(draft, new Map(draft.beside.map((path) => [path, { kind: 'folder' }])))
+  expect([units, problems]).toMatchObject([[], [{ path: 'a.container', line: 4, kind: 'bad-value' }]])
+})
+
 it('containers: a missing local file is reported with its line, and there are no units', () => {
   const { units, problems } = buildClusterUnits(
     translateQuadletSet(setOf(shop)),

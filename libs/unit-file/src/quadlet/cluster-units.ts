@@ -105,12 +105,8 @@ export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
         return { severity: 'warning', kind: 'shared-resource', path, line: 1, message, remedy }
       }),
       ...sources.flatMap(outsideOf),
-      // `apply` builds from its own copy of the files, so only `buildClusterUnits` checks builds.
-      ...checkNestedPaths(
-        set,
-        services,
-        services.filter((service) => !isBuild(service)),
-      ),
+      // `apply` serves all other paths from its own copy of the files, so only `buildClusterUnits` refuses them.
+      ...findNestedPaths(set, services).flatMap(({ isData, problem }) => (isData ? problem : [])),
     ].filter((problem) => isMeant(problem.path) && !isStandIn(problem)),
     beside: [...new Set(services.flatMap((service) => localPathsOf(service, place)))].sort(),
   }
@@ -178,21 +174,22 @@ export function kubeVolumeLines(
 const isBuild = ({ path }: QuadletService): boolean => path.endsWith('.build')
 
 /**
- * Refuses the paths of `users` that lie strictly inside a writable mount of any service. A container could replace such
+ * Finds the paths that lie strictly inside a writable mount of any service. A container could replace such
  * a path with a link, which systemd or the engine would follow as root. A check before the start would lose the race
  * against a running container. The source of the mount itself is safe: a container cannot replace it.
+ *
+ * @returns for each path its refusal, and whether the path is a writable mount too
  */
-function checkNestedPaths(
+function findNestedPaths(
   set: QuadletFileSet,
   services: readonly QuadletService[],
-  users: readonly QuadletService[],
-): readonly QuadletProblem[] {
+): readonly { readonly isData: boolean; readonly problem: QuadletProblem }[] {
   const place = placeOf(set)
   const writable = services
     .filter(({ text }) => text.includes(place))
     .flatMap(({ text }) => findLocalData(readOptionsOrEmpty(text)))
     .flatMap(({ source = '' }) => localPathsOf({ text: source.replaceAll(' ', '\\x20') }, place))
-  return users
+  return services
     .filter(({ path }) => isQuadletFile(path))
     .flatMap((service) =>
       [...new Set(localPathsOf(service, place))].flatMap((inner) => {
@@ -201,8 +198,9 @@ function checkNestedPaths(
         const mount = outer === '.' ? 'the whole directory' : `./${outer}`
         const { path, line } = findSourceLine(set.files, service.path, inner)
         const message = `./${inner} lies inside ${mount}, which a container can write, so that container could replace it with a link to any file of the machine`
-        const remedy = `mount ${mount} read-only with :ro, or move ./${inner} out of the writable mount`
-        return [fileError('bad-value', path, line, message, remedy)]
+        const other = outer === '.' ? 'mount only its subdirectories' : `move ./${inner} out of the writable mount`
+        const problem = fileError('bad-value', path, line, message, `mount ${mount} read-only with :ro, or ${other}`)
+        return [{ isData: !isBuild(service) && writable.includes(inner), problem }]
       }),
     )
 }
@@ -256,7 +254,7 @@ export function buildClusterUnits(
   const all = [
     ...problems,
     ...services.flatMap((service) => checkRecreation(cluster, service)),
-    ...checkNestedPaths(set, services, services.filter(isBuild)),
+    ...findNestedPaths(set, services).flatMap(({ isData, problem }) => (isData ? [] : problem)),
     ...checkColocation(services.map(toFolderUnit), set.files),
     ...beside.flatMap((path) => {
       const remedy = 'add it to the folder of the Quadlet files, or write an absolute path that exists on the machines'

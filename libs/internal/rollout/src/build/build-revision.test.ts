@@ -702,14 +702,13 @@ describe('a path inside a writable mount', () => {
 
   it.each([
     ['Volume=./site:/s', 'Volume=./site/in:/in', 'site/in lies inside ./site'],
-    ['Volume=./site/:/s', 'Volume=./site2/../site/in:/in:ro', 'site/in lies inside ./site'],
+    ['Volume=./site/:/s', 'Volume=./site2/../site/in:/in', 'site/in lies inside ./site'],
     [
       'Mount=type=bind,source=./site,target=/s',
       'Mount=type=bind,src=./site/in,target=/in',
       'site/in lies inside ./site',
     ],
-    ['Volume=./site:/s', 'EnvironmentFile=site/a.env', 'site/a.env lies inside ./site'],
-    ['Volume=.:/s', 'Volume=./site:/in:ro', 'site lies inside the whole directory'],
+    ['Volume=.:/s', 'Volume=./site:/in', 'site lies inside the whole directory'],
   ])('is refused, because a container could replace it with a link: %s and %s', (outer, inner, message) =>
     expect(errorsOf(withOuter(outer, inner))).toEqual([expect.stringContaining(`b.container:3: ./${message}, `)]),
   )
@@ -718,6 +717,24 @@ describe('a path inside a writable mount', () => {
     ['Volume=./site:/s', 'Volume=./site:/s\nVolume=./site2:/t'],
     ['Volume=./site:/s:ro', 'Volume=./site/in:/in\nEnvironmentFile=site/a.env'],
   ])('is not found in %j and %j', (outer, inner) => expect(errorsOf(withOuter(outer, inner))).toEqual([]))
+
+  it.each([
+    ['Volume=./site:/s', 'Volume=./site/in:/in:ro', 'site/in'],
+    ['Volume=./site:/s', 'Mount=type=bind,src=./site/in,target=/in,ro', 'site/in'],
+    ['Volume=./site:/s', 'EnvironmentFile=site/a.env', 'site/a.env'],
+    ['Volume=.:/s', 'Volume=./site:/in:ro', 'site'],
+  ])('comes from the submitted files if it is only read: %s and %s', (outer, inner, path) => {
+    const built = build({ ...withOuter(outer, inner), 'c.container': container(`${outer}\n${inner}`) })
+    for (const unit of ['b.service', 'c.service']) {
+      expect(textOf(built, unit)).toContain(`${fileSetDirectory(fileSetHashOf(built, unit))}/${path}`)
+      expect(textOf(built, unit)).not.toContain(`/var/lib/fleet/files/shop/${path}`)
+    }
+  })
+
+  it('is data if another container writes that same path', () => {
+    const built = build(withOuter('Volume=./site:/s', 'Volume=./site:/in:ro'))
+    expect(textOf(built, 'b.service')).toContain('/var/lib/fleet/files/shop/site:/in:ro')
+  })
 
   it('is built from the submitted files, which no container can change', () => {
     const built = build({

@@ -66,7 +66,8 @@ export function attachFiles(drafts: readonly Draft[], context: FileContext): rea
       localPathsOf({ text: source.replaceAll(' ', '\\x20') }, context.place),
     ),
   )
-  const isData = (path: string): boolean => data.some((each) => isPathWithin(path, each))
+  // A path inside a writable mount is no data. It comes from the file set, where no container can replace it with a link.
+  const isData = (path: string): boolean => data.includes(path)
   return drafts.map((draft) => {
     const expand = (path: string) =>
       path.includes('%') ? expandUnitPath(context.tree, draft.name, path, instancesOf(draft, drafts)) : [path]
