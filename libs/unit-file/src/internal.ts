@@ -156,6 +156,7 @@ export {
   unitNameParts,
   unitTypes,
 } from './names/unit-name.ts'
+export { findBaseImages, isBuiltFrom } from './quadlet/base-images.ts'
 export { findBuildPaths } from './quadlet/build-paths.ts'
 export {
   buildClusterUnits,

@@ -21,21 +21,25 @@ export function buildTagsOf(options: Options, hash: string): BuildTags | undefin
 /** podman puts a built image with a short name under `localhost/`, and finds it there. */
 const normalizeTag = (image: string): string => image.replace(/^"(.*)"$/, '$1').replace(/^localhost\/|:latest$/g, '')
 
+/** Whether an `ImageTag=` of `build` names this image. */
+export const isTagOf = (build: Options, image: string): boolean =>
+  build.some(
+    ({ section, name, value }) =>
+      section === 'X-Build' && name === 'ImageTag' && normalizeTag(value) === normalizeTag(image),
+  )
+
 /** The names, as written, by which a unit runs an image that an `ImageTag=` of `build` names. */
 export function findRunsOfBuild(options: Options, build: Options): readonly string[] {
   const service = options.filter(({ section }) => section === 'Service')
   // Another user has images of its own, as docker has.
   if (service.some(({ name }) => /^(?:Dynamic)?User$/.test(name))) return []
-  const tags = build.flatMap(({ section, name, value }) =>
-    section === 'X-Build' && name === 'ImageTag' ? normalizeTag(value) : [],
-  )
   const lines = service.flatMap(({ name, value }) =>
     name.startsWith('ExecStart') ? value.replaceAll('\\\n', ' ') : [],
   )
   return lines.flatMap((line) => {
     const prefersRegistry = /\s--pull[= ](?:always|newer)\b|\bio\.containers\.autoupdate=registry\b/.test(line)
     return findContainerRunCommands(line)
-      .filter(({ client, image }) => client.endsWith('podman') && tags.includes(normalizeTag(image)))
+      .filter(({ client, image }) => client.endsWith('podman') && isTagOf(build, image))
       .flatMap(({ image }) => (prefersRegistry && !image.startsWith('localhost/') ? [] : image))
   })
 }

@@ -436,6 +436,46 @@ describe('placement', () => {
     expect(textOf(built, 'web.service')).toMatch(/^Wants=back-network\.service$/m)
   })
 
+  const withBase = (base: string, web: string, lines = ''): Files => ({
+    'web.container': '[Container]\nImage=web.build\n',
+    'web/web.build': `[Build]\nImageTag=localhost/web\nSetWorkingDirectory=unit\n${lines}\n`,
+    'base/base.build': '[Build]\nImageTag=localhost/base\nSetWorkingDirectory=unit\n',
+    'web/Containerfile': web,
+    'base/Containerfile': base,
+  })
+
+  it.each([
+    ['FROM localhost/base', '', true],
+    ['FROM \\\n  base:latest AS one', '', true],
+    ['FROM a\nCOPY --from=base /a /a', '', true],
+    ['FROM a\nRUN --mount=type=bind,from=base,target=/a true', '', true],
+    ['ARG B=a\nFROM ${B}', 'BuildArg=B=base', true],
+    ['FROM a', 'PodmanArgs=--build-context a=docker-image://localhost/base', true],
+    ['FROM base', '[Unit]\nRequires=base-build.service\nAfter=base-build.service', true],
+    ['FROM a AS base\nFROM base', '', false],
+    ['FROM base', 'PodmanArgs=--build-context base=docker-image://docker.io/library/base', false],
+    ['FROM base', 'Pull=always', false],
+    ['FROM localhost/web', '', false],
+  ])('the build of %j with %j waits for the build "base" and follows it: %s', (web, lines, follows) => {
+    const [before, after] = [build(withBase('FROM a', web, lines)), build(withBase('FROM b', web, lines))]
+    expect(textOf(before, 'web-build.service').match(/^(?:Wants|After|Requires)=base-build.service$/gm) ?? []).toEqual(
+      follows ? ['Wants=base-build.service', 'After=base-build.service'] : [],
+    )
+    for (const unit of ['web-build.service', 'web.service']) {
+      const change = classifyUnitChange(
+        readOptionsOrEmpty(textOf(before, unit)),
+        readOptionsOrEmpty(textOf(after, unit)),
+      )
+      expect(change).toBe(follows ? 'restart' : 'none')
+    }
+  })
+
+  it('refuses builds that start from each other', () =>
+    expect(errorsOf(withBase('FROM web', 'FROM base'))).toEqual([
+      'base/base.build:1: this build needs its own image, by way of web/web.build',
+      'web/web.build:1: this build needs its own image, by way of base/base.build',
+    ]))
+
   it('rolls the containers of a changed build by their own steps', () => {
     const webOf = (containerfile: string, lines = '') =>
       textOf(

@@ -35,6 +35,7 @@ import { type Revision, type RevisionGroup, revisionLimits } from '../revision.t
 import { groupOf } from '../steps.ts'
 import type { KnownMachine } from './architecture.ts'
 import { withBackupUnits } from './backups.ts'
+import { withBaseBuilds } from './base-builds.ts'
 import { createBlobCollector, isLargeSource } from './blob-collector.ts'
 import { withNeedDefaults, withUpdateDefaults } from './defaults.ts'
 import { type Draft, isFleetKey, isInstantiated, withFirstCommands, withLines } from './draft.ts'
@@ -118,7 +119,8 @@ function build(source: RevisionSource, { usesArchives }: { readonly usesArchives
   )
   if (read.drafts.length === 0 && ![...read.problems, ...read.unusable].some(isError)) problems.push(noUnits(source))
 
-  const owned = withMountDependencies(withBuildDependencies(read.drafts))
+  const place = placeOf({ name: usableName })
+  const owned = withMountDependencies(withBuildDependencies(withBaseBuilds(read.drafts, { tree, place, problems })))
     .map(withCredentials)
     .map((draft) => (isResourceUnit(draft) ? withLines(draft, 'Unit', [`${applicationKey}=${name}`]) : draft))
   const withFiles = attachFiles(owned, {
@@ -126,7 +128,7 @@ function build(source: RevisionSource, { usesArchives }: { readonly usesArchives
     tree,
     // The program that has generated the units has also chosen their files.
     isPrivate: source.unitFiles === undefined ? createPrivacyRule(tree) : () => false,
-    place: placeOf({ name: usableName }),
+    place,
     collector,
     usesArchives,
     machines: source.machines ?? [],
