@@ -244,6 +244,28 @@ describe('lint', () => {
   })
 })
 
+describe("a Dockerfile that starts from another service's build", () => {
+  const project = {
+    'shop/compose.yaml': 'services: {app: {build: app}, base: {build: {context: base, tags: [mybase]}}}',
+    'shop/app/Dockerfile': 'FROM mybase',
+    'shop/base/Dockerfile': 'FROM scratch',
+  }
+
+  it('is built again when that build changes', async () => {
+    const { run, world } = await open(project)
+    await run('apply --yes shop/')
+    world.files.set('shop/base/Dockerfile', 'FROM scratch\nENV A=1')
+    expect(await run('apply --yes shop/')).toMatch(
+      /shop-app-build.service +restart.*shop-app.service +restart.*is done/s,
+    )
+  })
+
+  it('is refused in a cycle', async () => {
+    const { run } = await open({ ...project, 'shop/base/Dockerfile': 'FROM localhost/shop-app' })
+    expect(await run('apply --yes shop/', 1)).toMatch(/compose.yaml:1: .*this build needs its own image/)
+  })
+})
+
 describe('beside a writable mount of the whole project', () => {
   const project = (web: string) => ({
     'shop/compose.yaml': `services:

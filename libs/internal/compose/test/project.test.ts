@@ -702,6 +702,16 @@ describe('files', () => {
     ])
   })
 
+  it('a new value of an argument of a base reaches the builds that start from it, and their containers', () => {
+    const { lines } = convert('services: {a: {build: a}, base: {build: {context: base, args: [A], tags: [mybase]}}}', {
+      'a/Dockerfile': 'FROM mybase',
+      'base/Dockerfile': 'FROM a',
+      '.env': 'A=1',
+    })
+    for (const file of ['shop-base.build', 'shop-a.build', 'shop-a.container'])
+      expect(lines(file)).toContain('Secret=base.build.env')
+  })
+
   it("a service that names the local tag of another service's build runs that build", () => {
     const { lines } = convert('services: {api: {build: .}, job: {image: localhost/shop-api}}', { Dockerfile: 'FROM a' })
     expect(lines('shop-job.container')).toContain('Image=shop-api.build')

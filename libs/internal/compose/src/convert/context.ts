@@ -51,6 +51,11 @@ export type Context = {
   readonly isPrivate: PrivacyRule
   readonly unpullable: readonly string[]
   readonly buildable: Set<string>
+  /**
+   * For each service whose build has been written, the secrets with the arguments of that build and of its bases. A new
+   * value changes only the secret, so every user of the image names the secret too.
+   */
+  readonly buildSecrets: Map<string, Set<string>>
 }
 
 /** The limit of a cluster's secret. */

@@ -64,6 +64,7 @@ export function convertProject(
     isPrivate: createPrivacyRule(project.directory),
     unpullable,
     buildable: new Set(),
+    buildSecrets: new Map(),
   }
   checkRenamedDirectory(project, context.deployed, problems)
   const order = planStartOrder(context)

@@ -2,6 +2,7 @@
 import {
   describeUnnamed,
   filesPlaceholder,
+  findBaseImages,
   findNamedExceptions,
   parseDockerignore,
   qualifyImage,
@@ -92,14 +93,15 @@ function writeSavedImage(context: Context, { unit }: Target, { text, at }: Value
 /** Lets `unit` run the image that the service `name` builds. */
 function useBuild(context: Context, target: Target, build: Build, at: Place): void {
   target.unit.set('Image', literal(writeBuild(context, target, build), at))
-  // A new value of an argument changes only this secret. The container names it too, so that it gets the new image.
-  const secret = `${target.name}.build.env`
-  if (context.secrets.has(secret)) target.unit.add('X-Fleet', 'Secret', secret, at)
+  for (const secret of context.buildSecrets.get(target.name) ?? []) target.unit.add('X-Fleet', 'Secret', secret, at)
 }
 
 /** Returns the name of the `.build` file. */
 function writeBuild(context: Context, { name, service }: Target, build: Build): string {
   const file = `${context.project.name}-${name}.build`
+  if (context.buildSecrets.has(name)) return file
+  const secrets = new Set<string>()
+  context.buildSecrets.set(name, secrets)
   const unit = createQuadletWriter(context, file, `${name}.build`, build.at)
   unit.set('ImageTag', literal(localTagOf(context, name), build.at))
   // The OCI format has no SHELL and no HEALTHCHECK.
@@ -124,7 +126,9 @@ function writeBuild(context: Context, { name, service }: Target, build: Build): 
   if (build.shm_size) unit.flag('shm-size', literal(`${build.shm_size.value}`, build.shm_size.at))
   if (service.platform) unit.flag('platform', service.platform)
   for (const host of build.extra_hosts ?? []) unit.flag('add-host', host)
+  for (const secret of secrets) unit.add('X-Fleet', 'Secret', secret)
   unit.finish()
+  if (context.secrets.has(`${name}.build.env`)) secrets.add(`${name}.build.env`)
   return file
 }
 
@@ -186,7 +190,7 @@ function writeLocalContext(context: Context, { name, unit }: Target, build: Buil
 
 /**
  * Tells podman what each name after `FROM` and `COPY --from` means, without a change to the Dockerfile: the build of another
- * service, or an image of Docker Hub.
+ * service, or an image of Docker Hub. `buildRevision` then makes this build wait for the other one, and refuses a cycle.
  */
 function qualifyBaseImages(
   context: Context,
@@ -194,26 +198,19 @@ function qualifyBaseImages(
   dockerfile: string,
   { args, at }: Build,
 ): void {
-  const values = new Map<string, string>()
-  const stages = new Set(['scratch'])
-  const expand = (text: string): string =>
-    interpolate(text.replace(/["']/g, ''), at, (name) => values.get(name), createProblems()).text
-  for (const line of dockerfile.split('\n').map((each) => each.trim())) {
-    const [, name, fallback = ''] = /^ARG\s+(\w+)(?:=(\S*))?/i.exec(line) ?? []
-    if (name !== undefined && !values.has(name)) values.set(name, args.get(name)?.text ?? expand(fallback))
-    const [, written = '', stage] =
-      /^(?:FROM\s+(?:--\S+\s+)*|COPY\s+(?:--\S+\s+)*?--from=)(\S+)(?:\s+AS\s+(\S+))?/i.exec(line) ?? []
-    const image = expand(written)
-    const builder = findBuilder(context, image)?.name ?? own
-    const meant = builder === own ? qualifyImage(image) : localTagOf(context, builder)
-    if (
-      imageName.test(image) &&
-      !/^\d+$/.test(image) &&
-      !stages.has(image.toLowerCase()) &&
-      image !== stage &&
-      meant !== image
-    )
-      unit.flag('build-context', literal(`${image}=docker-image://${meant}`, at))
-    if (stage !== undefined) stages.add(stage.toLowerCase())
+  const images = findBaseImages(
+    dockerfile,
+    (name) => args.get(name)?.text,
+    (text, lookup) => interpolate(text, at, lookup, createProblems()).text,
+  )
+  for (const image of images.filter((each) => imageName.test(each))) {
+    const base = findBuilder(context, image)
+    const isOfOther = base !== undefined && base.name !== own
+    const meant = isOfOther ? localTagOf(context, base.name) : qualifyImage(image)
+    if (meant !== image) unit.flag('build-context', literal(`${image}=docker-image://${meant}`, at))
+    if (!isOfOther) continue
+    // The secrets of a build are known once it is written, and its service may come later in the file.
+    writeBuild(context, { ...base, unit }, base.build)
+    for (const secret of context.buildSecrets.get(base.name) ?? []) context.buildSecrets.get(own)?.add(secret)
   }
 }
