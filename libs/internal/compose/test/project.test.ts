@@ -712,8 +712,8 @@ describe('files', () => {
       expect(lines(file)).toContain('Secret=base.build.env')
   })
 
-  it("a service that names the local tag of another service's build runs that build", () => {
-    const { lines } = convert('services: {api: {build: .}, job: {image: localhost/shop-api}}', { Dockerfile: 'FROM a' })
+  it.each(['localhost/shop-api', 'shop-api'])("a service with the image %s runs another service's build", (image) => {
+    const { lines } = convert(`services: {api: {build: .}, job: {image: ${image}}}`, { Dockerfile: 'FROM a' })
     expect(lines('shop-job.container')).toContain('Image=shop-api.build')
   })
 

@@ -43,7 +43,9 @@ function findBuilder(context: Context, image: string) {
   const normalize = (name: string): string => qualifyImage(name).replace(/:latest$/, '')
   for (const [name, service] of context.project.services) {
     const build = buildOf(context, service)
-    const tags = [service.image ?? [], build?.tags ?? []].flat().map(({ text }) => text)
+    // Without `image`, Compose names the image PROJECT-SERVICE.
+    const own = service.image?.text || `${context.project.name}-${name}`.toLowerCase()
+    const tags = [own, ...(build?.tags ?? []).map(({ text }) => text)]
     if (build && [...tags, localTagOf(context, name)].some((tag) => normalize(tag) === normalize(image)))
       return { name, service, build }
   }
