@@ -225,11 +225,13 @@ it('a restore takes the snapshot that it has shown, and revives a unit that has 
 it('a restore names the migration that it may undo, with a command that runs it again', async () => {
   const { world, cluster, succeed } = await openShop()
   world.files.set('shop/migrate.service', serviceText('Type=oneshot', 'StartAfter=db.service'))
+  world.files.set('shop/build.service', '[Service]\nType=oneshot\nExecStart=/usr/bin/podman build --tag a /src\n')
   await succeed('apply --yes shop/')
   const runs = () => cluster.machines.map(({ systemd }) => systemd.runtimeOf('migrate.service')?.invocationId)
   const before = runs()
   const output = await succeed('data restore --yes db')
   expect([output.match(/migrate.service does not run again/g)?.length, runs()]).toEqual([2, before])
+  expect(output).not.toContain('build.service does not run again')
   await succeed(commandIn(output, 'start'))
   expect(runs()).not.toEqual(before)
 })

@@ -227,7 +227,10 @@ function planTransfer(
 /** A restore only names these units. Running one again could repeat the damage that the operator wants to undo. */
 function endedMigrationsOf({ units, records }: ClusterView, application: string): readonly string[] | undefined {
   const ended = [...units.values()].filter(({ ended, targetState }) => ended && targetState === 'launched')
-  const own = ended.filter((unit) => records.owner.get(unit.name) === application && describeUnit(unit).isOneshot)
+  const own = ended.filter((unit) => {
+    const { isOneshot, createsResource } = describeUnit(unit)
+    return records.owner.get(unit.name) === application && isOneshot && !createsResource
+  })
   return own.length === 0 ? undefined : own.map(({ name }) => name)
 }
 
