@@ -183,6 +183,7 @@ export {
 } from './quadlet/folder-unit.ts'
 export type { IgnoreFile } from './quadlet/gitignore.ts'
 export { impliedSettingLines, needsApply } from './quadlet/implied-settings.ts'
+export { isInstalledPackageFile } from './quadlet/installed-packages.ts'
 export { findLoadOnlyUnits } from './quadlet/load-only.ts'
 export {
   createPrivacyRule,

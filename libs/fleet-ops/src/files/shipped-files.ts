@@ -68,7 +68,7 @@ export function buildForSubmission(
   // The `Environment=` lines of a private Quadlet file may hold passwords.
   const exposed = draft.services.flatMap(({ path }): readonly SourceProblem[] => {
     const entry = tree.get(path)
-    const content = entry && readShareable(path, entry)
+    const content = entry && readShareable(tree, path, entry)
     if (content === undefined || content.ok) return []
     return [{ severity: 'error', path, line: 1, message: content.error.why, remedy: content.error.remedy }]
   })
@@ -101,7 +101,7 @@ function readShippedFiles(tree: SourceTree, { set, services }: TranslatedQuadlet
       found.set(path || '.', { kind: 'folder', mode: path === '' ? undefined : own?.mode, owner })
       continue
     }
-    const content = readShareable(path, entry)
+    const content = readShareable(tree, path, entry)
     if (content.ok) found.set(path, { kind: 'file', bytes: content.value, mode: own && own.mode & 0o777, owner })
     else found.set(path, { ...content.error, kind: 'unreadable' })
   }

@@ -103,6 +103,12 @@ describe.each(['build: d', 'image: a, volumes: ["./d:/d:ro"]', 'image: a, volume
       ).toEqual([expect.stringContaining(`./d/a ${message}`)]),
     )
 
+    it('a private key in an installed package is shipped', () => {
+      const path = 'd/node_modules/a/keys.js'
+      const installed = { 'd/node_modules/a/package.json': '{}', [path]: `-----BEGIN ${'PRIVATE'} KEY-----\nMIIE` }
+      expect(convert(`services: {a: {${service}}}`, { ...files, ...installed }).conversion?.shipped).toContain(path)
+    })
+
     it('env files, the files of secrets and .git stay behind', () => {
       const yaml = `services: {a: {${service}, env_file: d/vars}}\nsecrets: {s: {file: d/pw}}`
       const others = { 'd/prod.env': 'A=1', 'd/vars': '', 'd/pw': 'a', 'd/.git/config': '', 'd/example.env': '' }

@@ -161,7 +161,10 @@ function writeProjectBind(context: Context, target: Target, mount: Mount, path: 
   const { at, isReadOnly } = mount
   const entry = project.directory.get(path)
   if (/[%$]/.test(path)) problems.error(at, 'a path in the directory cannot have % or $', 'rename it')
-  if (entry?.kind === 'file' && (isWithheld(context, path, entry) || (isReadOnly && privacyOf(entry) !== undefined))) {
+  if (
+    entry?.kind === 'file' &&
+    (isWithheld(context, path, entry) || (isReadOnly && privacyOf(context, path, entry) !== undefined))
+  ) {
     const name = `${path
       .replace(/[^\w.-]/g, '-')
       .slice(-59)

@@ -5,6 +5,7 @@ import {
   fileNameOf,
   holdsPrivateKey,
   type IgnoreVerdict,
+  isInstalledPackageFile,
   isToolFile,
 } from '@cluster/unit-file/internal'
 import { type DirectoryEntry, joinPath, readBytes, textBytesMax } from '../directory.ts'
@@ -35,11 +36,12 @@ export function isWithheld({ project, secretFiles }: Context, path: string, entr
 }
 
 /** Why other users, or other machines, must not see a file; `undefined` if they may. */
-export function privacyOf(entry: DirectoryEntry): string | undefined {
+export function privacyOf({ project }: Context, path: string, entry: DirectoryEntry): string | undefined {
   if (entry.kind !== 'file') return undefined
   if (entry.privateAt !== undefined) return 'is private'
   const content = readBytes(entry, textBytesMax)
-  return content.ok && holdsPrivateKey(content.value) ? 'holds a private key' : undefined
+  const hasKey = content.ok && holdsPrivateKey(content.value)
+  return hasKey && !isInstalledPackageFile(project.directory, path) ? 'holds a private key' : undefined
 }
 
 /** The result of `ship`. */
@@ -88,7 +90,11 @@ export function ship(
     }
     totalBytes += entry.kind === 'file' ? entry.sizeBytes : 0
     const isTooLarge = totalBytes > bytesMax || open.size > entriesMax
-    const why = isTooLarge ? undefined : entry.kind === 'unusable' ? `cannot be copied: ${entry.why}` : privacyOf(entry)
+    const why = isTooLarge
+      ? undefined
+      : entry.kind === 'unusable'
+        ? `cannot be copied: ${entry.why}`
+        : privacyOf(context, path, entry)
     if (isTooLarge || why !== undefined) {
       problems.error(
         at,

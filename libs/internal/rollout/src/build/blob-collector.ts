@@ -1,20 +1,20 @@
 /** Takes the user's files into a revision: small ones as blobs for the store, the others as large files. */
 import { err, ok, type Result } from '@cluster/prelude'
-import { holdsPrivateKey, isUnitSourcePath } from '@cluster/unit-file/internal'
+import { holdsPrivateKey, isInstalledPackageFile, isUnitSourcePath } from '@cluster/unit-file/internal'
 import { type FileEntry, revisionLimits } from '../revision.ts'
 import { type ArchivedFile, archivePath, encodeArchive, shownPath, splitIntoArchives } from './archive.ts'
 import { sha256Hex } from './encoding.ts'
 import { type LargeFile, streamOfContent } from './large-file.ts'
 import { errorAt, type SourceLine, type SourceProblem } from './problem.ts'
 import { secretFileRemedy } from './secrets.ts'
-import type { FileContent, FileRefusal, FoundEntry, SourceEntry } from './source-tree.ts'
+import type { FileContent, FileRefusal, FoundEntry, SourceEntry, SourceTree } from './source-tree.ts'
 
 type SourceFile = Extract<SourceEntry, { kind: 'file' }>
 
 export type BlobCollector = ReturnType<typeof createBlobCollector>
 
 /** The blobs and large files of a revision, and the user's files that they came from. */
-export function createBlobCollector(application: string, problems: SourceProblem[]) {
+export function createBlobCollector(tree: SourceTree, application: string, problems: SourceProblem[]) {
   const blobs = new Map<string, Uint8Array>()
   const largeFiles = new Map<string, LargeFile>()
   const sources = new Map<string, FileEntry>()
@@ -39,7 +39,7 @@ export function createBlobCollector(application: string, problems: SourceProblem
   }
 
   function addLargeFile(path: string, entry: SourceFile, at: SourceLine): FileEntry | undefined {
-    const found = digestShareable(path, entry, application)
+    const found = digestShareable(tree, path, entry, application)
     if (!found.ok) return refuse(path, at, found.error)
     const [{ sha256, readAt }, { sizeBytes }] = [found.value, entry]
     if (!largeFiles.has(sha256)) largeFiles.set(sha256, { path, sizeBytes, at, readAt })
@@ -50,7 +50,7 @@ export function createBlobCollector(application: string, problems: SourceProblem
   function addSource({ path, entry }: FoundEntry, at: SourceLine): FileEntry | undefined {
     if (sources.has(path) || isFull()) return sources.get(path)
     if (entry.kind === 'file' && isLargeSource(entry)) return addLargeFile(path, entry, at)
-    const content = readShareable(path, entry, application)
+    const content = readShareable(tree, path, entry, application)
     if (!content.ok) return refuse(path, at, content.error)
     const added = keep({ path, sha256: add(content.value), isExecutable: isExecutable(entry) })
     const tooMuch = `with ${path}, the small files (up to 1 MiB each) have more than ${revisionLimits.totalBytesMax / 2 ** 20} MiB`
@@ -63,7 +63,7 @@ export function createBlobCollector(application: string, problems: SourceProblem
     const { archivedBytesMax } = revisionLimits
     if (entry.kind === 'directory') return { path }
     if (archivedBytes > archivedBytesMax) return undefined
-    const content = readShareable(path, entry, application)
+    const content = readShareable(tree, path, entry, application)
     if (!content.ok) return refuse(path, at, content.error)
     archivedBytes += content.value.length
     if (archivedBytes <= archivedBytesMax) return { path, content: content.value, isExecutable: isExecutable(entry) }
@@ -115,15 +115,16 @@ export function readContent(entry: SourceEntry): FileContent {
  *
  * @param application for the remedy; a placeholder if the file belongs to none yet
  */
-export function readShareable(path: string, entry: SourceEntry, application = 'APP'): FileContent {
+export function readShareable(tree: SourceTree, path: string, entry: SourceEntry, application = 'APP'): FileContent {
   const content = readContent(entry)
   if (!content.ok || entry.kind !== 'file') return content
-  const refusal = refuseToShare(application, path, entry, holdsPrivateKey(content.value))
+  const refusal = refuseToShare(tree, application, path, entry, holdsPrivateKey(content.value))
   return refusal === undefined ? content : err(refusal)
 }
 
 /** Hashes a large file, by the rules of {@link readShareable}. */
 function digestShareable(
+  tree: SourceTree,
   path: string,
   entry: SourceFile,
   application: string,
@@ -134,11 +135,12 @@ function digestShareable(
   const { digest, readAt } = entry.stream ?? streamOfContent(entry.read)
   const found = digest()
   if (!found.ok) return found
-  const refusal = refuseToShare(application, path, entry, found.value.holdsPrivateKey)
+  const refusal = refuseToShare(tree, application, path, entry, found.value.holdsPrivateKey)
   return refusal === undefined ? ok({ sha256: found.value.sha256, readAt }) : err(refusal)
 }
 
 function refuseToShare(
+  tree: SourceTree,
   application: string,
   path: string,
   { privateAt }: SourceFile,
@@ -147,7 +149,8 @@ function refuseToShare(
   const secrets = isUnitSourcePath(path)
     ? 'store its secrets with "fleetctl secret set", and name them with Secret='
     : secretFileRemedy(application, path)
-  if (hasKey) return { why: 'it holds a private key, and every machine of the cluster could read it', remedy: secrets }
+  if (hasKey && !isInstalledPackageFile(tree, path))
+    return { why: 'it holds a private key, and every machine of the cluster could read it', remedy: secrets }
   if (privateAt === undefined) return undefined
   return {
     why: `${privateAt === path ? 'it' : privateAt} is private, but on the machines every user could read it`,

@@ -102,7 +102,7 @@ function build(source: RevisionSource, { usesArchives }: { readonly usesArchives
   const read = readUnits({ name: usableName, files: unitFiles, only, cluster, secrets, skipsLint: source.skipsLint })
   const problems = [...nameProblems, ...read.problems]
   const lineOf: LineFinder = ({ path }, text) => findSourceLine(read.sources, path, text)
-  const collector = createBlobCollector(usableName, problems)
+  const collector = createBlobCollector(tree, usableName, problems)
   for (const { path } of read.sources) {
     const entry = unitFiles.get(path)
     if (entry?.kind === 'file' && !isLargeSource(entry)) collector.addSource({ path, entry }, { path, line: 1 })

@@ -229,7 +229,7 @@ function checkIfEnvironmentFile(
   if (!findEnvironmentFiles(options).some((path) => path.endsWith(`/${written}`))) return []
   return expand(written).flatMap((path) => {
     const entry = tree.get(path)
-    const content = entry && readShareable(path, entry)
+    const content = entry && readShareable(tree, path, entry)
     return content?.ok ? checkEnvironmentFile(application, path, decodeBytes(content.value)) : []
   })
 }

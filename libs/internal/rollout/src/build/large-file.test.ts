@@ -59,7 +59,8 @@ describe.each([
     const problems: SourceProblem[] = []
     const read = () => ok(new TextEncoder().encode(text.padStart(sizeBytes)))
     const found = { path: 'lib/a', entry: { kind: 'file', sizeBytes, read, ...(privateAt && { privateAt }) } } as const
-    const [collector, at] = [createBlobCollector('shop', problems), { path: 'a.service', line: 1 }]
+    const tree = createSourceTree({ [found.path]: found.entry })
+    const [collector, at] = [createBlobCollector(tree, 'shop', problems), { path: 'a.service', line: 1 }]
     if (isArchived) collector.addArchives('lib', [found], at)
     else collector.addSource(found, at)
     expect(problems.map(({ message }) => message)).toEqual(messages)
@@ -70,6 +71,42 @@ it('the abbreviated key in the README of a package is no private key', () => {
   const unit = '[Service]\nExecStart=/bin/a\n[X-Fleet]\nFile=node_modules\n'
   const isAccepted = (end: string) => build({ 'a.service': unit, 'node_modules/a/README.md': key + end }).ok
   expect([isAccepted('...'), isAccepted(`${'A'.repeat(58)}\n...`)]).toEqual([true, false])
+})
+
+describe.each([
+  ['small', key],
+  ['large', key.padStart(2 ** 20 + 1)],
+])('a %s file with a private key', (_, text) => {
+  const installed = {
+    'a.service': '[Service]\nExecStart=/bin/a\n[X-Fleet]\nFile=.\n',
+    'package.json': '{}',
+    'node_modules/@a/b/package.json': '{}',
+    'packages/own/package.json': '{}',
+    'vendor/ssh-1.dist-info/RECORD': 'ssh/keys.py,sha256=a,1\r\nssh/test.pem,sha256=a,1\r\n',
+    'vendor/own-1.dist-info/RECORD': 'own/tls.pem,sha256=a,1\r\n',
+    'vendor/own-1.dist-info/direct_url.json': '{"dir_info": {}, "url": "file:///shop"}',
+  }
+  const bytes = new TextEncoder().encode(text)
+  it.each([
+    ['node_modules/@a/b/lib/keys.js', undefined, true],
+    ['vendor/ssh/test.pem', undefined, true],
+    ['vendor/ssh/__pycache__/keys.cpython-313.pyc', undefined, true],
+    ['node_modules/@a/b/tls.pem', 'packages/own/tls.pem', false],
+    ['node_modules/tls.pem', undefined, false],
+    ['node_modules/.cache/tls.pem', undefined, false],
+    ['vendor/ssh/test', undefined, false],
+    ['vendor/own/tls.pem', undefined, false],
+  ])('at %s, with the link target %s, is uploaded as part of a package: %s', (path, realPath, isUploaded) => {
+    const built = build({
+      ...installed,
+      [path]: { kind: 'file', sizeBytes: bytes.length, read: () => ok(bytes), realPath },
+    })
+    expect(built.ok ? built.value.revision.sources.map((source) => source.path) : built.error).toContainEqual(
+      isUploaded
+        ? path
+        : expect.objectContaining({ message: expect.stringContaining(`${path}: it holds a private key`) }),
+    )
+  })
 })
 
 it('a private key is found wherever the chunks are cut', () => {
