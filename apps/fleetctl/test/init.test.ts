@@ -180,6 +180,26 @@ it.each(['contact.php', 'admin/index.php', 'restic.env'])(
   },
 )
 
+it("pnpm's links are refused, but not its hoisted layout or a link to a workspace package", async () => {
+  const program = { 'package.json': start('node a.js'), 'node_modules/.pnpm/lock.yaml': '' }
+  const linked = openFolder({
+    ...program,
+    'node_modules/a': '->.pnpm/a@1/node_modules/a',
+    'node_modules/.pnpm/a@1/node_modules/a/index.js': '',
+    'node_modules/.pnpm/a@1/node_modules/b': '->../../b@1/node_modules/b',
+    'node_modules/.pnpm/b@1/node_modules/b/index.js': '',
+  })
+  await linked.init()
+  const refusals = ['node_modules/.pnpm: ', 'node_modules/a: '].map((path) => ({
+    message: expect.stringContaining(path),
+    remedy: expect.stringContaining('--node-linker=hoisted'),
+  }))
+  expect(await readApplication(files, linked.folder)).toMatchObject({ error: refusals })
+  const hoisted = openFolder({ ...program, 'node_modules/own': '->../own', 'own/index.js': '' })
+  await hoisted.init()
+  expect((await hoisted.build()).shipped).toContain('node_modules/own/index.js')
+})
+
 it('a static site is told which folder becomes public', async () => {
   const { folder, init } = openFolder({ 'dist/index.html': '', 'build.env': '' })
   expect((await init()).stdout).toContain(`Every visitor will be able to read all files in ${folder}/dist,`)

@@ -56,6 +56,11 @@ function readEntry(root: string, path: string): SourceEntry | undefined {
     const stats = statSync(real)
     const link = inside === path ? {} : { realPath: inside }
     if (stats.isDirectory()) {
+      if (needsPackageLinks(root, path, inside))
+        return refuse(
+          'the packages find their dependencies through links, and links are uploaded as copies',
+          'delete node_modules, and install with npm or "pnpm install --node-linker=hoisted"; if an image build installs the packages, add node_modules to .dockerignore',
+        )
       const isLoop = parentsOf(path).some((parent) => realpathSync(join(root, parent)) === real)
       return isLoop
         ? refuse('the link leads to a directory that contains it', 'remove the link')
@@ -71,6 +76,18 @@ function readEntry(root: string, path: string): SourceEntry | undefined {
       unusable(error) ?? (isLink ? refuse('the link leads to no file', 'correct the link, or remove it') : undefined)
     )
   }
+}
+
+/**
+ * Whether a directory belongs to pnpm's default layout, in which Node finds a package's dependencies beside its real path.
+ * A copy would load other versions, or none. The store is refused as a whole, so that its many links give one error.
+ */
+function needsPackageLinks(root: string, path: string, realPath: string): boolean {
+  // A hoisted installation has the store too, but no NAME@VERSION in it.
+  if (/(?:^|\/)node_modules\/\.pnpm$/.test(path))
+    return readdirSync(join(root, path)).some((name) => name.includes('@'))
+  const isInStore = /(?:^|\/)node_modules\/\.[^/]+\/[^/]+\/node_modules\//.test(realPath)
+  return isInStore && /(?:^|\/)node_modules\//.test(path) && lstatSync(join(root, path)).isSymbolicLink()
 }
 
 /** The directories above a relative path, from the top; `''` is the first. */
