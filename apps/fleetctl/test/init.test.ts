@@ -169,6 +169,18 @@ it.each([
   expect((await build()).text).toContain('ExecStart=serve\n')
 })
 
+it.each([
+  ['prestart', { prestart: 'node migrate.js', start: 'node a.js' }, { 'public/index.html': '' }],
+  ['prestart', { prestart: 'node migrate.js' }, { 'server.js': '' }],
+  ['--watch', { start: 'node --import tsx --watch a.ts' }, {}],
+  ['--env-file', { start: 'node --env-file=.env.production a.js' }, {}],
+  ['not a single command', { start: 'npm run serve' }, {}],
+])('the request for the command of a Node program says "%s" for %j', async (reason, scripts, others) => {
+  const { init } = openFolder({ 'package.json': JSON.stringify({ scripts }), ...others })
+  expect(await init()).toMatchObject({ exit: 2, stderr: expect.stringMatching(`${reason}[^]*--command 'node `) })
+  expect((await init(['--command', 'node a.js'])).exit).toBe(0)
+})
+
 it.each(['contact.php', 'admin/index.php', 'restic.env'])(
   'a site with %s is not taken for a static one',
   async (path) => {

@@ -64,7 +64,7 @@ async function run(
       return printUsage(
         context,
         `Found ${plan.found}. If it is a site with a build step, build it first. Otherwise name the command that starts it`,
-        "init --command 'python3 -m shop --port $PORT'",
+        `init --command '${plan.example}'`,
       )
     case 'files':
       await createFiles(path, plan.files)

@@ -10,6 +10,8 @@ export type NativeProgram = {
   readonly evidence: string | undefined
   /** A shell command, to be run in the directory; `undefined` if the files do not tell it. */
   readonly command: string | undefined
+  /** Why the user must name the command, even if `command` is set. */
+  readonly objection?: string | undefined
   /** The paths of `File=`. */
   readonly files: readonly string[]
   /** The texts of files that the command needs and that are written with the unit, by their names. */
@@ -86,22 +88,34 @@ function detectNode(tree: SourceTree): NativeProgram | undefined {
     main,
     dependencies = {},
   }: Record<string, unknown> = Object(tryOrUndefined(() => JSON.parse(textOf(tree, 'package.json'))))
-  const { start }: Record<string, unknown> = Object(scripts)
+  const { start, prestart }: Record<string, unknown> = Object(scripts)
   // npm starts server.js if there is no script.
   const script = firstFile(
     tree,
     ['server.js', String(main).replace(/^\.\//, ''), 'index.js', 'app.js'].filter(isPlainPath),
   )
   const lacksPackages = Object.keys(Object(dependencies)).length > 0 && !isDirectory(tree, 'node_modules')
+  const command = typeof start === 'string' ? withoutNpm(tree, withoutEnvFile(tree, start)) : script && `node ${script}`
   return {
     kind: 'node',
     evidence: 'package.json',
-    command: typeof start === 'string' ? withoutNpm(tree, withoutEnvFile(tree, start)) : script && `node ${script}`,
+    command,
+    objection: prestart ? 'the machines do not run its prestart script' : start ? objectionToStart(command) : undefined,
     // Git ignores the results of a build, so they travel only if they are named.
     files: ['.', ...['dist', 'build', '.next', '.output'].filter((path) => isDirectory(tree, path))],
     environment: ['NODE_ENV=production'],
     preparation: lacksPackages ? 'npm install --omit=dev' : undefined,
   }
+}
+
+/** Why the command that was derived from a start script cannot be used as it is. */
+function objectionToStart(command: string | undefined): string | undefined {
+  if (command === undefined) return 'its start script is not a single command of node or of an installed package'
+  if (/\bnode(?: -\S+(?: [^-\s]\S*)?)* --watch\b/.test(command))
+    return 'its start script has --watch, which keeps systemd from restarting it after a crash'
+  if (/ --env-file[= ](?:\.\/)?\.\w/.test(command))
+    return 'its start script has --env-file with a hidden file, which is not uploaded'
+  return undefined
 }
 
 /** `.env` is never shipped, and Node does not start without a file of `--env-file`. The unit takes it as a secret. */

@@ -23,7 +23,7 @@ export type FirstUnit =
   /** `apply` takes the directory as it is. */
   | { readonly kind: 'compose' | 'has-units'; readonly path: string }
   | ({ readonly kind: 'invalid-file' } & FileProblem)
-  | { readonly kind: 'needs-command'; readonly found: string }
+  | { readonly kind: 'needs-command'; readonly found: string; readonly example: string }
   /**
    * `files` has the texts by their names. `preparation` is a command that must run before `apply`. `envSecret` is the
    * secret as which the unit can get the directory's `.env`, which is never shipped.
@@ -73,8 +73,11 @@ export function planFirstUnit(tree: SourceTree, options: FirstUnitOptions): Firs
   const unitOptions = { ...options, hasEnvFile }
   if (detected.kind === 'container') return { ...common, files: renderContainer(name, detected, unitOptions) }
   if (detected.problem !== undefined) return { kind: 'invalid-file', ...detected.problem }
-  const command = options.command ?? detected.command
-  if (command === undefined) return { kind: 'needs-command', found }
+  const command = options.command ?? (detected.objection === undefined ? detected.command : undefined)
+  if (command === undefined) {
+    const example = detected.kind === 'node' ? 'node server.js' : 'python3 -m shop --port $PORT'
+    return { kind: 'needs-command', found: detected.objection ? `${found}, but ${detected.objection}` : found, example }
+  }
   // Another command may need any file.
   const isReplaced = options.command !== undefined && (detected.kind === 'static' || detected.kind === 'binary')
   const program = isReplaced ? unknownProgram : detected
