@@ -289,6 +289,37 @@ describe('snapshots', () => {
     await replica.close(20)
   })
 
+  it('that fail are a problem of the member until one is written', async () => {
+    const clock = createTestClock()
+    const sound = newDisk()
+    let isBroken = false
+    const disk: MemoryDisk = {
+      ...sound,
+      rename: (from, to) => {
+        if (isBroken) throw new Error('no space')
+        sound.rename(from, to)
+      },
+    }
+    const replica = await openLocalReplica({ disk, origin: 1, clock })
+    const passSeconds = async (count: number): Promise<void> => {
+      for (let second = 0; second < count; second++) {
+        clock.pass(1000)
+        await turns(5)
+      }
+    }
+    await propose(replica, set('a', 'x'))
+    isBroken = true
+    await replica.snapshot()
+    isBroken = false
+    await passSeconds(31)
+    expect(replica.status.problems).toEqual([expect.stringMatching(/^the last snapshot failed.*no space/)])
+    await propose(replica, set('b', 'x'))
+    await turns(100)
+    await passSeconds(5)
+    expect(replica.status.problems).toEqual([])
+    await replica.close(20)
+  })
+
   it('do not rest when the log has grown by many bytes', async () => {
     const disk = newDisk()
     const limits = { entryCount: 5, restMs: 60_000, logBytes: 4000 }

@@ -68,6 +68,9 @@ export const slowDiskProblem: ProblemsByTopic = { disk: 'slow disk: flushes of t
 export const tooManyWritesProblem: ProblemsByTopic = {
   queue: 'too many writes wait: new ones are refused until those are committed',
 }
+export const failedSnapshotProblem = (reason: string): ProblemsByTopic => ({
+  'own-snapshot': `the last snapshot failed, so the log keeps growing: ${reason}`,
+})
 /** The cause and the remedy of the proposal failure `refounded`. */
 export const refoundedAdvice = 'another cluster counts this member as its own; stop the group that has the wrong data'
 export const refoundedProblem: ProblemsByTopic = { refounded: `writes are refused: ${refoundedAdvice}` }

@@ -516,7 +516,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     if (this.#options.pipeline.committed.reader.hasNext() && !this.#isRestoring) this.#drain()
     if (this.#hasEnded) return
     const { clockReset, findProblems, measure, loopDelaySeconds } = this.#options
-    const { applier, health, link, membership, proposals, skews, timeExchange } = this.#parts
+    const { applier, health, link, membership, proposals, skews, snapshots, timeExchange } = this.#parts
     measure?.()
     health.metrics.state({
       appliedIndex: applier.index,
@@ -532,6 +532,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       timeExchange.ask()
       this.#shareTime()
       health.problems.note(findClockSkewProblems(skews, this.clockOffsetMs(), clockReset?.hint))
+      health.problems.note(snapshots.problems)
       health.problems.note(findProblems?.() ?? {})
     }
     this.#scheduleHousekeeping()

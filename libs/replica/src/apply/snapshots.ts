@@ -1,6 +1,7 @@
 /** The apply thread's work with snapshots: restores them, writes them periodically, and exchanges them with other members. */
 import { assert } from '@cluster/prelude'
 import { decodeSnapshotMetadata, type SnapshotMetadata } from '../entry.ts'
+import { failedSnapshotProblem, type ProblemsByTopic } from '../problems.ts'
 import type { LogPosition } from '../threads/messages.ts'
 import type { ApplyThreadDeps } from './context.ts'
 import { SnapshotExchange } from './snapshot-exchange.ts'
@@ -24,6 +25,11 @@ export class SnapshotManager {
       askFor: ({ number }) => link.send({ type: 'snapshot-request', number }),
       stored: (snapshot) => link.send({ type: 'snapshot-stored', snapshot }),
     })
+  }
+
+  get problems(): ProblemsByTopic {
+    const failure = this.#snapshotter?.failure
+    return failure === undefined ? {} : failedSnapshotProblem(failure)
   }
 
   /** Replaces the state machine's state. No snapshot is written until `resumeAfter` is called. */

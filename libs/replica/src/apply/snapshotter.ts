@@ -37,6 +37,7 @@ export function createSnapshotter(last: LogPosition, options: SnapshotterOptions
   let notBeforeMs = Number.NEGATIVE_INFINITY
   let restsUntilMs = Number.NEGATIVE_INFINITY
   let isClosed = false
+  let failure: string | undefined
 
   const nextTurn = (): Promise<void> => new Promise((resolve) => timers.nextTurn(resolve))
 
@@ -75,6 +76,7 @@ export function createSnapshotter(last: LogPosition, options: SnapshotterOptions
     try {
       if (!(await write(at)) || isClosed) return
       newest = at
+      failure = undefined
       link.trySend({ type: 'release', snapshot: at, keepAfterIndex: Math.max(0, at.index - limits.entriesKept) })
       const endMs = clock.monotonicMs()
       if (limits.restMs > 0) restsUntilMs = endMs + Math.max(limits.restMs, restsPerSnapshot * (endMs - startMs))
@@ -85,7 +87,8 @@ export function createSnapshotter(last: LogPosition, options: SnapshotterOptions
       notBeforeMs = clock.monotonicMs() + retryMs
       logBytes += takenBytes
       measured('failed', (clock.monotonicMs() - startMs) / 1000)
-      log.error('snapshot failed; trying again later', { index: at.index, reason: describeError(error).join('; ') })
+      failure = describeError(error).join('; ')
+      log.error('snapshot failed; trying again later', { index: at.index, reason: failure })
     }
   }
 
@@ -101,6 +104,10 @@ export function createSnapshotter(last: LogPosition, options: SnapshotterOptions
     get newest() {
       return newest
     },
+    /** Why the last snapshot has failed; `undefined` once one is written. */
+    get failure() {
+      return failure
+    },
     /**
      * Reports the applied position and the log bytes since the last call, and starts a snapshot if one is due. Call it
      * only between entries.
@@ -110,7 +117,9 @@ export function createSnapshotter(last: LogPosition, options: SnapshotterOptions
       logBytes += bytes
       if (working !== undefined || isClosed) return
       const hasManyBytes = logBytes >= limits.logBytes
-      if (at.index - newest.index < limits.entryCount && !hasManyBytes) return
+      // A failed snapshot is repeated even if `take` has started it, so that its problem ends.
+      const isDue = at.index - newest.index >= limits.entryCount || hasManyBytes || failure !== undefined
+      if (!isDue) return
       const timeMs = clock.monotonicMs()
       if (timeMs < notBeforeMs || (timeMs < restsUntilMs && !hasManyBytes)) return
       void start()
