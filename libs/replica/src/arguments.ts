@@ -38,3 +38,10 @@ const synchronous = {
 }
 
 export const machineRules = { apply: synchronous, snapshot: is.function, restore: is.function }
+
+const limit = is.optional({
+  expected: 'a number of 0 or more',
+  test: (value) => typeof value === 'number' && value >= 0,
+})
+
+export const snapshotRules = { entryCount: limit, logBytes: limit, restMs: limit, entriesKept: limit }

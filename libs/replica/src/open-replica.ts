@@ -15,7 +15,7 @@ import {
 import { openSnapshots } from '@cluster/wal'
 import { startReplica } from './apply/replica-loop.ts'
 import { applySnapshotLimitDefaults, type RunningReplica, type SnapshotLimits } from './apply/replica-options.ts'
-import { machineRules, openRules, validate } from './arguments.ts'
+import { machineRules, openRules, snapshotRules, validate } from './arguments.ts'
 import {
   type ClusterSettings,
   checkNewMember,
@@ -112,6 +112,7 @@ export async function openReplica<Command, Outcome>(
 ): Promise<Replica<Command, Outcome>> {
   validate.options('options', options, openRules satisfies Record<keyof typeof options, unknown>)
   validate.members('options.machine', options.machine, machineRules)
+  validate.options('options.snapshots', options.snapshots ?? {}, snapshotRules)
   const codec: Codec<Command> = options.codec ?? jsonCodec
   const place = resolveClusterSettings(options)
   const state = wrapWithMemberList(options.machine, codec)

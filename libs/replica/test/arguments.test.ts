@@ -23,6 +23,7 @@ it.each<[string, (...values: never[]) => unknown, ...unknown[]]>([
   ['options.directory', openReplica, { ...options, directory: undefined }],
   ['options.machine.restore', openReplica, { ...options, machine: { ...machine, restore: undefined } }],
   ['options.machine.apply', openReplica, { ...options, machine: { ...machine, apply: async () => 0 } }],
+  ['options.snapshots.entries', openReplica, { ...options, snapshots: { entries: 5 } }],
   ['member', replica.addMember, 'b'],
   ['id', replica.removeMember, { id: 'b' }],
 ])('names a wrong %s', async (name, call, ...values) => {
