@@ -169,6 +169,7 @@ describe('planRebalance', () => {
     [{ maxMoves: 1.5 }, 'scheduler/invalid-option'],
     [{ maxMoves: -1 }, 'scheduler/invalid-option'],
     [{ maxMoves: 1, moves: 1 }, 'scheduler/invalid-option'],
+    [{ maxMoves: 1, isMovable: async () => false }, 'scheduler/invalid-option'],
     [{ maxMoves: 1, filters: [{ name: 'broken', passes: () => JSON.parse('') }] }, 'scheduler/rule-failed'],
   ])('refuses %j', (options, code) => {
     const call = () => planRebalance(pair(...jobs(2, 'a')), options as { maxMoves: number })

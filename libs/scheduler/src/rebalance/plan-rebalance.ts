@@ -80,8 +80,12 @@ export function* planRebalanceYielding<UnitData = unknown, MachineData = unknown
     throw refuse(`maxMoves is ${maxMoves}, not a whole number of 0 or more`)
   if (typeof isMovable !== 'function') throw refuse('isMovable is not a function')
   const rules = allRules(checkOptions(planning))
-  // The model hands back only units that it was given.
-  const mayMove = (unit: Unit): boolean => isMovable(unit as Unit<UnitData>)
+  const mayMove = (unit: Unit): boolean => {
+    // The model hands back only units that it was given.
+    const answer: unknown = isMovable(unit as Unit<UnitData>)
+    if (answer instanceof Promise) throw refuse(`isMovable returned a promise for ${unit.name}`)
+    return Boolean(answer)
+  }
   const first = yield* prepareSearch(state, rules, mayMove)
   const idOf = (machine: number): string => first.model.machines.inOrder[machine]?.machine.id ?? ''
   const moves: RebalanceMove[] = []
