@@ -117,3 +117,12 @@ it.each(['apply', 'restore'])('reports an exception of %s as the cause', async (
 it.each([{ members: 0 }, { faults: ['flood'] }, { seed: undefined }, { duration: 5 }])('refuses %j', (options) =>
   expect(run(1, Ledger, options)).rejects.toMatchObject({ code: 'testing/invalid-argument' }),
 )
+
+it.each([
+  ['false', () => false],
+  ['a promise', () => Promise.reject(new Error('too late'))],
+])('a check that returns %s fails the run', async (answer, check: () => unknown) => {
+  const createMachine = () => ({ apply: (_: number) => 0, snapshot: () => [], restore: async () => undefined })
+  const run = simulateReplica({ seed: 1, durationMs: 500, faults: [], createMachine, nextCommand: () => 1, check })
+  await expect(run).rejects.toThrow(`check returned ${answer}`)
+})

@@ -48,6 +48,18 @@ export function createReference<Command, Outcome, Machine>(options: ReferenceOpt
     }
   }
 
+  const runCheck = (entry: string): void => {
+    const answer: unknown = guarded(`check threw after ${entry}`, 'the transcript has the earlier commands', () =>
+      check?.(reference),
+    )
+    const hint = 'make check synchronous, and throw if the invariant does not hold'
+    if (answer === false) fail({ message: `check returned false after ${entry}`, hint })
+    if (!(answer instanceof Promise)) return
+    // The finding reports the mistake. An unhandled rejection would end the process first.
+    answer.catch(() => undefined)
+    fail({ message: `check returned a promise after ${entry}`, hint })
+  }
+
   /** A new instance for one process of a member, and its checked form, which takes encoded commands. */
   function createInstance(member: string) {
     const machine = createMachine()
@@ -84,7 +96,7 @@ export function createReference<Command, Outcome, Machine>(options: ReferenceOpt
           wanted = step(reference).copy
           expected.set(at.index, wanted)
           say(`${entry()} gives ${show(wanted.outcome)}`)
-          guarded(`check threw after ${entry()}`, 'the transcript has the earlier commands', () => check?.(reference))
+          runCheck(entry())
         }
         const { outcome, copy } = step(machine)
         for (const what of ['outcome', 'state'] as const)
