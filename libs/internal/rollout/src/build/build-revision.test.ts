@@ -771,6 +771,16 @@ describe('a path inside a writable mount', () => {
     }
   })
 
+  it.each([
+    ['Volume=./site:/s', 'Volume=./site/in:/in:ro', 1],
+    ['Volume=.:/s', 'Volume=./site:/in:ro', 1],
+    ['Volume=./site:/s', 'Volume=./site:/in:ro', 0],
+    ['Volume=./site:/s', 'Volume=./site/a.env:/in:ro', 0],
+  ])('is warned of if it is a directory that misses the writes: %s and %s', (outer, inner, count) => {
+    const { warnings } = build(withOuter(outer, inner))
+    expect(warnings.filter(({ message }) => message.includes('not what a container writes'))).toHaveLength(count)
+  })
+
   it('is data if another container writes that same path', () => {
     const built = build(withOuter('Volume=./site:/s', 'Volume=./site:/in:ro'))
     expect(textOf(built, 'b.service')).toContain('/var/lib/fleet/files/shop/site:/in:ro')

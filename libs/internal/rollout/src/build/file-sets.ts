@@ -66,8 +66,6 @@ export function attachFiles(drafts: readonly Draft[], context: FileContext): rea
       localPathsOf({ text: source.replaceAll(' ', '\\x20') }, context.place),
     ),
   )
-  // A path inside a writable mount is no data. It comes from the file set, where no container can replace it with a link.
-  const isData = (path: string): boolean => data.includes(path)
   return drafts.map((draft) => {
     const expand = (path: string) =>
       path.includes('%') ? expandUnitPath(context.tree, draft.name, path, instancesOf(draft, drafts)) : [path]
@@ -76,8 +74,8 @@ export function attachFiles(drafts: readonly Draft[], context: FileContext): rea
     const { isExcluded, problems } = readBuildExclusions(context.tree, draft, context.place)
     context.problems.push(...problems)
     // Root runs a build, so a build must not read a directory in which a container can put links.
-    const usesData = (path: string): boolean => !draft.path.endsWith('.build') && isData(path)
-    return withFileSet(withArchitecture(loading, allNeeds, context), usesData, {
+    const usedData = draft.path.endsWith('.build') ? [] : data
+    return withFileSet(withArchitecture(loading, allNeeds, context), usedData, {
       ...context,
       expand,
       images,
@@ -107,8 +105,11 @@ const seedScriptPath = '.fleet-seed.sh'
 const partialSeedRemedy = 'put this directory on a machine, and mount it by its absolute path'
 const seedsRemedy = 'mount the files with :ro, or put them into an image'
 
-function withFileSet(draft: Draft, isData: (path: string) => boolean, context: UnitContext): Draft {
+/** @param data the relative paths that are mounted writable */
+function withFileSet(draft: Draft, data: readonly string[], context: UnitContext): Draft {
   const { place, collector, images, lineOf, problems } = context
+  // A path inside a writable mount is no data. It comes from the file set, where no container can replace it with a link.
+  const isData = (path: string): boolean => data.includes(path)
   const text = replaceFilesPlaceholder(renderOptions(draft.options), pendingFileSetDirectory)
   const relative = isQuadletFile(draft.path) ? [...new Set(localPathsOf({ text }, place))] : []
   const { files: named, onFileChange } = readFleetSettings('', draft.options)
@@ -124,6 +125,7 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: U
   problems.push(...checkPrograms(draft, context), ...(shipped.length > 0 ? checkWrites(draft, text, lineOf) : []))
   problems.push(...shipped.flatMap((path) => checkIfEnvironmentFile(draft, path, context)))
   if (isQuadletFile(draft.path)) problems.push(...checkResolvers([draft.path, ...shipped, ...relative], context))
+  problems.push(...relative.flatMap((path) => warnOfHiddenWrites(draft, path, data, context)))
   const seeds = relative.filter(isData).flatMap((path) => collectSeeds(draft, path, context))
   if (seeds.length > 0) {
     const script = renderSeedScript(place, new Map(seeds))
@@ -155,6 +157,21 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: U
   const conflicts = `${fileSetsDirectory}/.${fileSet}.conflicts`
   const seeding = seeds.length === 0 ? [] : [`/bin/sh -e ${directory}/${seedScriptPath} ${conflicts}`]
   return withLines(withFirstCommands({ ...draft, options }, seeding), 'X-Fleet', [`FileSet=${fileSet}`])
+}
+
+/** Under Compose, a read-only mount of a directory inside a writable mount shows what the other container writes. */
+function warnOfHiddenWrites(
+  draft: Draft,
+  path: string,
+  data: readonly string[],
+  { tree, lineOf }: FileContext,
+): readonly SourceProblem[] {
+  const outer = data.find((each) => each === '.' || isPathWithin(path, each))
+  if (outer === undefined || data.includes(path) || tree.get(path)?.kind !== 'directory') return []
+  const mount = outer === '.' ? 'the whole directory' : `./${outer}`
+  const message = `the mount of ./${path} shows the submitted files, not what a container writes through ${mount}`
+  const remedy = `if it must show those writes, mount ${mount} with :ro instead`
+  return [warningAt(lineOf(draft, lineNaming(partsOf(path).at(-1))), message, remedy)]
 }
 
 /** The mode and owner of a file or directory. */
