@@ -12,7 +12,7 @@ import {
   toDataView,
   writeUint64,
 } from './payload.ts'
-import { headerBytes, markBatchEnd, recordBytes, recordType, writeHeader } from './record.ts'
+import { endKind, headerBytes, markBatchEnd, recordBytes, recordType, writeHeader } from './record.ts'
 
 /** The on-disk size of an entry's record. */
 export const entryRecordBytes = (entry: LogEntry): number => recordBytes(entryPrefixBytes + entry.data.length)
@@ -75,6 +75,11 @@ export class BatchBuffer {
     this.#add(recordType[type], encodeFsyncMarkerRecord(this.#sequence), this.#seed)
   }
 
+  /** Adds the "end" record which says that the log continues in the next segment. */
+  addContinuedMark(): void {
+    this.#add(recordType.end, encodeFsyncMarkerRecord(this.#sequence), this.#seed, endKind.continued)
+  }
+
   /** The size of the batch so far. */
   get lengthBytes(): number {
     return this.#length
@@ -100,11 +105,11 @@ export class BatchBuffer {
     return this.#bytes.subarray(0, this.#length + zeroBytes)
   }
 
-  #add(type: number, payload: Uint8Array, seed: number): void {
+  #add(type: number, payload: Uint8Array, seed: number, kind = 0): void {
     // Reserve first, because that may replace `#bytes`.
     const from = this.#reserve(payload.length)
     this.#bytes.set(payload, from)
-    this.#seal(type, 0, payload.length, seed)
+    this.#seal(type, kind, payload.length, seed)
   }
 
   /** Reserves space for a record and returns the offset of its payload. */

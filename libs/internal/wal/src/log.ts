@@ -22,7 +22,7 @@ import { alignToSector, headerBytes, recordBytes, sectorBytes } from './record.t
 import { SpareSegment } from './spare.ts'
 import { segmentChecksumSeed } from './walk.ts'
 
-/** The space reserved at the end of a segment: one sector for a "synced" record and one for an "end" record. */
+/** The space reserved at the end of a segment: one sector for a "synced" or "end" record, one for "continued". */
 export const segmentReservedTailBytes = 2 * sectorBytes
 const markAfterIdleMs = 100
 const roomCheckEveryMs = 1000
@@ -242,7 +242,7 @@ export class DurableLog implements Log {
     this.#isClosed = true
     try {
       if (this.#failure !== undefined) return
-      if (!this.#isEnded && this.#fits(syncMarkerRecordBytes, 0)) {
+      if (!this.#isEnded && this.#fits(syncMarkerRecordBytes, sectorBytes)) {
         this.#buffer.begin(this.#seed, this.#sequence, this.#place)
         this.#buffer.addMark('end')
         this.#writeBatch()
@@ -406,10 +406,15 @@ export class DurableLog implements Log {
     return this.#room.freeBytes >= this.#spare.missingBytes + this.#deps.segmentSizeBytes
   }
 
-  /** Closes the current segment, and continues in the preallocated next one. */
+  /**
+   * Closes the current segment, and continues in the preallocated next one.
+   *
+   * The old segment ends with a "continued" mark, which reveals the loss of the next file. The mark is written only when
+   * the spare's header is durable, so after a crash the next segment exists under one of its two names.
+   */
   #cut(): void {
-    // Flush even if only a "synced" record is pending: a finished segment must have no gaps.
-    if (this.#place > 0) this.#flush()
+    // A log from before this mark existed may have used the last sector.
+    const hasMark = this.#fits(syncMarkerRecordBytes, 0)
     try {
       const spare = this.#spare.take()
       const info: SegmentInfo = {
@@ -423,9 +428,17 @@ export class DurableLog implements Log {
         identity: this.#info.identity,
       }
       const path = join(this.#folder, segmentName(info.number, info.firstIndex))
-      const bytes = addSegmentHeaderRecords(this.#buffer, this.#sequence, info, this.#hardState, this.#snapshot)
-      writeAll(spare.file, bytes, 0)
+      const sequence = this.#sequence + (hasMark ? 1 : 0)
+      writeAll(spare.file, addSegmentHeaderRecords(this.#buffer, sequence, info, this.#hardState, this.#snapshot), 0)
+      const { lengthBytes, nextSequence } = this.#buffer
       spare.file.sync()
+      if (hasMark) {
+        this.#buffer.begin(this.#seed, this.#sequence, this.#place)
+        this.#buffer.addContinuedMark()
+        this.#writeBatch()
+      }
+      // A finished segment must have no gaps.
+      if (this.#place > 0) this.#flush()
       this.#deps.disk.rename(spare.path, path)
       this.#deps.disk.syncDirectory(this.#folder)
       this.#file.close()
@@ -433,13 +446,12 @@ export class DurableLog implements Log {
       this.#current = { path, maxIndex: 0 }
       this.#file = spare.file
       this.#info = info
+      this.#offset = lengthBytes
+      this.#sequence = nextSequence
     } catch (cause) {
       throw this.#fail(`beginning a new segment in ${this.#folder} failed`, cause)
     }
     this.#seed = segmentChecksumSeed(this.#info.id)
-    this.#offset = this.#buffer.lengthBytes
-    this.#sequence = this.#buffer.nextSequence
-    this.#place = 0
   }
 
   /** Recycles or removes segments, oldest first, that hold nothing after `keepAfterIndex`. */

@@ -175,10 +175,11 @@ function refuseForeign(disk: Disk, directory: string): void {
   })
 }
 
-function recoverLog(deps: LogDependencies): Opened {
+/** @param repairs the warnings of an earlier pass, which ended by completing an interrupted change of segment */
+function recoverLog(deps: LogDependencies, repairs: readonly string[] = []): Opened {
   const { disk, directory } = deps
   const folder = logDirectory(directory)
-  const warnings = [...wideModes(disk, directory)]
+  const warnings = [...repairs]
   refuseUnknown(disk, folder)
   const reading = readLog(disk, folder)
   if (reading.problem !== undefined && reading.problem.kind !== 'torn') throw refusal(reading.problem)
@@ -207,6 +208,12 @@ function recoverLog(deps: LogDependencies): Opened {
   try {
     if (reading.problem?.kind === 'torn') warnings.push(setAsideTail(disk, folder, file, last, reading.problem))
     flushAgain(file, last)
+    if (reading.pendingRename !== undefined) {
+      file.close()
+      disk.rename(reading.pendingRename.from, reading.pendingRename.to)
+      return recoverLog(deps, warnings)
+    }
+    warnings.unshift(...wideModes(disk, directory))
     const log = new DurableLog(deps, {
       info,
       file,

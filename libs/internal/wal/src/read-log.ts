@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path'
 import { type Disk, readFully, withFile } from './disk.ts'
-import { parseSegmentName } from './layout.ts'
+import { parseSegmentName, segmentName, spareSegmentFileName } from './layout.ts'
 import type { LogEntry, LogIdentity } from './log-port.ts'
 import { LogReplayState } from './log-state.ts'
 import { decodeHardState, decodeSegmentInfo, decodeSnapshotPosition, entryPrefixBytes, readUint64 } from './payload.ts'
@@ -30,6 +30,8 @@ export type LogScan = {
   readonly state: LogReplayState
   readonly identity: LogIdentity | undefined
   readonly problem: LogProblem | undefined
+  /** The rename that makes the spare the next segment, if the writer has stopped just before it. */
+  readonly pendingRename: { readonly from: string; readonly to: string } | undefined
 }
 
 /** Reads every segment in a directory, oldest first. */
@@ -59,7 +61,29 @@ export function readLog(disk: Disk, directory: string): LogScan {
     identity ??= walk.info?.identity
     if (problem !== undefined) break
   }
-  return { segments, state, identity, problem }
+  const scan = { segments, state, identity, problem, pendingRename: undefined }
+  const last = segments.at(-1)
+  const isReadToEnd = problem === undefined || problem.kind === 'torn'
+  return isReadToEnd && last?.walk.isContinued ? { ...scan, ...findSuccessor(disk, directory, last, memory) } : scan
+}
+
+/** Looks for the segment that the last one announces. A crash can have left it under the name of the spare. */
+function findSuccessor(
+  disk: Disk,
+  directory: string,
+  last: SegmentScan,
+  memory: SegmentMemory,
+): Partial<Pick<LogScan, 'problem' | 'pendingRename'>> {
+  const from = join(directory, spareSegmentFileName)
+  const spare = disk.stat(from)
+  const info = spare && walkSegment(loadSegment(disk, from, spare.sizeBytes, memory), () => undefined).info
+  if (info !== undefined && info.previousId === last.walk.info?.id) {
+    return { pendingRename: { from, to: join(directory, segmentName(info.number, info.firstIndex)) } }
+  }
+  // A running writer may have renamed the spare since the directory was listed, so this check must come second.
+  if (disk.list(directory).some((name) => (parseSegmentName(name)?.number ?? 0) > last.number)) return {}
+  const what = `the log continues in segment ${last.number + 1}, which is missing`
+  return { problem: { kind: 'corrupt', path: last.path, offset: last.walk.endOffset, what } }
 }
 
 /** Reads the entries at these positions, in order. Each entry's data is a copy. */

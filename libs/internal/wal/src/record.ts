@@ -24,6 +24,8 @@ export const formatVersion = 1
 export const recordType = { segment: 1, entry: 2, hardState: 3, snapshot: 4, synced: 5, end: 6 } as const
 /** The highest record type that this version of the format has. */
 export const recordTypeMax = 6
+/** The kinds of an "end" record: the log was closed, or it continues in the next segment. */
+export const endKind = { closed: 0, continued: 1 } as const
 
 const flagBatchEnd = 1
 

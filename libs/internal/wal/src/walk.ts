@@ -10,6 +10,7 @@ import { crc32 } from './crc32.ts'
 import { decodeSegmentInfo, type SegmentInfo, toDataView } from './payload.ts'
 import {
   alignToSector,
+  endKind,
   findHeader,
   formatVersion,
   headerBytes,
@@ -39,6 +40,8 @@ export type SegmentScanResult = {
   /** The offset of the first record of the last flush. */
   readonly flushOffset: number
   readonly lastType: number
+  /** Whether the last record says that the log continues in the next segment. */
+  readonly isContinued: boolean
   readonly problem: SegmentProblem | undefined
 }
 
@@ -65,7 +68,7 @@ export function walkSegment(
   const seed = segmentChecksumSeed(info.id)
   const firstSequence = first.sequence
   let [sequence, at] = [firstSequence, 0]
-  let [batchSequence, batchAt, flushOffset, lastType] = [firstSequence, 0, 0, 0]
+  let [batchSequence, batchAt, flushOffset, lastType, lastKind] = [firstSequence, 0, 0, 0, 0]
   let complaint: SegmentProblem | undefined
   const batch: { readonly header: RecordHeader; readonly at: number }[] = []
   while (complaint === undefined) {
@@ -95,6 +98,7 @@ export function walkSegment(
       if (what !== undefined) complaint ??= { kind: 'corrupt', offset: record.at, what }
       if (record.header.place === 0) flushOffset = record.at
       lastType = record.header.type
+      lastKind = record.header.kind
     }
     batch.length = 0
     batchSequence = sequence
@@ -107,12 +111,22 @@ export function walkSegment(
     endOffset: batchAt,
     flushOffset,
     lastType,
+    isContinued: lastType === recordType.end && lastKind === endKind.continued,
     problem: sizeProblem(bytes, info) ?? complaint ?? classifyTail(bytes, view, batchAt, batchSequence, seed, info),
   }
 }
 
 function unreadable(problem: SegmentProblem): SegmentScanResult {
-  return { info: undefined, firstSequence: 0, nextSequence: 0, endOffset: 0, flushOffset: 0, lastType: 0, problem }
+  return {
+    info: undefined,
+    firstSequence: 0,
+    nextSequence: 0,
+    endOffset: 0,
+    flushOffset: 0,
+    lastType: 0,
+    isContinued: false,
+    problem,
+  }
 }
 
 function newerVersionAt(bytes: Buffer, at: number): SegmentProblem | undefined {

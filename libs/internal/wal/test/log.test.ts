@@ -1,8 +1,11 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
 
-import { createMemoryDisk, dropAllUnsyncedWrites } from '@cluster/testing/memory-disk'
-import { inspectLog, openLog } from '@cluster/wal'
+import { tryOrUndefined } from '@cluster/prelude'
+import { createMemoryDisk, dropAllUnsyncedWrites, type MemoryDisk } from '@cluster/testing/memory-disk'
+import { type Disk, inspectLog, type Log, openLog } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
+import { BatchBuffer } from '../src/batch-buffer.ts'
+import { segmentChecksumSeed } from '../src/walk.ts'
 import {
   contentOf,
   directory,
@@ -279,8 +282,9 @@ describe('segments', () => {
       log.sync()
       return flushes
     }
-    // The batch and the spare. The third one begins a segment: the rest of the spare, its start, the batch.
-    expect([1, 2, 3].map(flushesOf)).toEqual([2, 2, 3])
+    // The batch and the spare. The third one begins a segment: the rest of the spare, its start, the end of the old
+    // segment, the batch.
+    expect([1, 2, 3].map(flushesOf)).toEqual([2, 2, 4])
     expect(segmentsOf(disk)).toHaveLength(2)
   })
 
@@ -361,6 +365,87 @@ describe('segments', () => {
   })
   it.each([1000, 4100])('of %d bytes are refused', (sizeBytes) => {
     expect(() => open(createMemoryDisk(), { segmentSizeBytes: sizeBytes })).toThrow(RangeError)
+  })
+})
+
+describe('a change of segment', () => {
+  const appendOne = (log: Log): void => {
+    log.append({ entries: entries(log.lastIndex + 1, log.lastIndex + 1, 1) })
+    log.sync()
+  }
+  const cut = (disk: MemoryDisk, log: Log): void => {
+    for (const { length } = segmentsOf(disk); segmentsOf(disk).length === length;) appendOne(log)
+  }
+  const expectLossNoticed = (whole: MemoryDisk): void => {
+    const disk = whole.crash(dropAllUnsyncedWrites)
+    disk.unlink(`/data/log/${segmentsOf(disk).at(-1)}`)
+    const what = expect.stringMatching(/continues in segment \d, which is missing/)
+    expect(inspectLog(disk, directory).findings).toMatchObject([{ severity: 'error', what }])
+    expect(() => open(disk)).toThrow(code('wal/corrupt'))
+  }
+
+  it('reveals the loss of the newest segment, whether the spare is missing, new or recycled', async () => {
+    const { disk, log } = logOf(0)
+    cut(disk, log)
+    expectLossNoticed(disk)
+    while (disk.stat('/data/log/spare') === undefined) appendOne(log)
+    expectLossNoticed(disk)
+    cut(disk, log)
+    await putSnapshot(disk, 20, 1)
+    log.release({ index: 20, term: 1 }, 20)
+    expect([segmentsOf(disk).length, disk.content('/data/log/spare')[0]]).toEqual([2, 0xc7])
+    expectLossNoticed(disk)
+  })
+  it.each([11, 12, 13])('has room for its mark after %d flushes, a rest, a kill and a clean stop', (count) => {
+    const first = logOf(count)
+    while (first.log.maintain());
+    const disk = first.disk.fork()
+    reopen(disk)
+    cut(disk, open(disk).log)
+    expectLossNoticed(disk)
+  })
+  it('that stopped before its rename is completed, wherever the power fails again', () => {
+    const { disk, log } = logOf(0)
+    disk.onOperation = ({ kind, path }) =>
+      kind === 'rename' && path.endsWith('.log') ? { kind: 'error', code: 'EIO' } : undefined
+    expect(() => cut(disk, log)).toThrow(code('wal/broken'))
+    expect(inspectLog(disk, directory).findings).toEqual([])
+    for (let last = 1, isCut = true; isCut; last++) {
+      const during = disk.fork()
+      during.onOperation = ({ number }) => (number === last ? { kind: 'power-cut' } : undefined)
+      isCut = tryOrUndefined(() => open(during)) === undefined
+      const after = during.crash(dropAllUnsyncedWrites)
+      expect(reopen(after).entries).toHaveLength(log.lastIndex)
+      expectLossNoticed(after)
+    }
+  })
+  it('while the log is inspected is no damage', () => {
+    const { disk, log } = logOf(1)
+    const racing: Disk = {
+      ...disk,
+      open: (path, mode) => {
+        if (segmentsOf(disk).length === 1) cut(disk, log)
+        return disk.open(path, mode)
+      },
+    }
+    expect(inspectLog(racing, directory)).toMatchObject({ findings: [], segments: [{ number: 1 }] })
+    expect(segmentsOf(disk)).toHaveLength(2)
+  })
+  it('works in an older log whose last sector is used', () => {
+    const { disk, log } = logOf(13)
+    while (log.maintain());
+    const { path = '', records = 0 } = inspectLog(disk, directory).segments[0] ?? {}
+    disk.damage(path, (content) => {
+      const buffer = new BatchBuffer()
+      buffer.begin(segmentChecksumSeed(Buffer.from(content).toString('hex', 32, 40)), records + 1, 0)
+      buffer.addMark('end')
+      content.set(buffer.finish(0), segmentSizeBytes - 512)
+      return content
+    })
+    const older = disk.fork()
+    expect(inspectLog(older, directory).segments).toMatchObject([{ records: records + 1 }])
+    cut(older, open(older).log)
+    expect(reopen(older.crash(dropAllUnsyncedWrites))).toMatchObject({ warnings: [], entries: { length: 14 } })
   })
 })
 

@@ -663,10 +663,10 @@ export const replicationBugs: readonly Mutation[] = [
   },
   {
     name: 'cut-skips-mark-flush',
-    about: 'cutting a segment flushes only when the log is dirty, which misses a pending synced record',
+    about: 'cutting a segment does not flush the last records of the old one',
     file: 'libs/internal/wal/src/log.ts',
     find: 'if (this.#place > 0) this.#flush()',
-    replace: 'if (this.#isDirty) this.#flush()',
+    replace: 'this.#place = 0',
   },
   {
     name: 'empty-ready-overtakes',
