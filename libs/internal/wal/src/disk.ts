@@ -12,6 +12,8 @@ export interface DiskFile {
   write(bytes: Uint8Array, position: number): number
   /** Makes all writes durable, including the file size but not timestamps (fdatasync). */
   sync(): void
+  /** Whether `path` leads to this very file: the same device and inode. */
+  isAt(path: string): boolean
   /** Idempotent, because the descriptor number may have been reused after the first call. */
   close(): void
 }
@@ -88,7 +90,7 @@ type Promisified<Calls> = {
 }
 
 /** The asynchronous counterpart of `DiskFile`. */
-export type AsyncDiskFile = Promisified<Omit<DiskFile, 'path'>>
+export type AsyncDiskFile = Promisified<Omit<DiskFile, 'path' | 'isAt'>>
 
 /** The asynchronous counterpart of `Disk`, with only the calls that snapshots need. */
 export interface AsyncDisk extends Promisified<Omit<Disk, 'open' | 'freeBytes' | 'lock'>> {

@@ -44,9 +44,15 @@ export interface Log extends SyncHandle {
    *   `wal/broken` and permanent: the process must exit.
    */
   append(batch: { readonly entries: readonly LogEntry[]; readonly hardState?: HardState }): void
-  /** Calls fdatasync if anything was appended since the last call. Throws like `append`. */
+  /**
+   * Calls fdatasync if anything was appended since the last call. Throws like `append`, and `wal/broken` from one second
+   * after the current segment's file was deleted or replaced.
+   */
   sync(): void
-  /** Whether there is room for client writes (free space ≥ 2 segments + one snapshot's size). Cheap; asks the disk at most once a second. */
+  /**
+   * Whether there is room for client writes (free space ≥ 2 segments + one snapshot's size). Cheap; asks the disk at most
+   * once a second, and then throws `wal/broken` if the current segment's file was deleted or replaced.
+   */
   hasRoom(): boolean
   /**
    * Records that a snapshot is durable, and recycles the segments that only hold entries up to `keepAfterIndex` (at

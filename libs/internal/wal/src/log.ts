@@ -170,6 +170,7 @@ export class DurableLog implements Log {
     this.#ensureUsable()
     if (!this.#isDirty) return
     this.#flush()
+    this.#checkDiskIfDue()
     // Under constant load the idle-time `maintain` never runs, so preallocate the next segment as the current one
     // fills.
     const used = this.#offset / this.#info.sizeBytes
@@ -178,12 +179,13 @@ export class DurableLog implements Log {
   }
 
   hasRoom(): boolean {
-    if (this.#deps.monotonicMs() - this.#room.checkedMs >= roomCheckEveryMs) this.#room = this.#measureRoom()
+    this.#checkDiskIfDue()
     return this.#room.freeBytes >= 2 * this.#deps.segmentSizeBytes + this.#snapshotBytes
   }
 
   release(snapshot: SnapshotPosition, keepAfterIndex: number): void {
     this.#ensureUsable()
+    this.#ensureInPlace()
     assert(keepAfterIndex <= snapshot.index, 'what is released is covered by the snapshot')
     const snapshotPath = join(snapshotDirectory(this.#deps.directory), snapshotName(snapshot))
     const isThere = this.#deps.disk.stat(snapshotPath) !== undefined
@@ -402,7 +404,7 @@ export class DurableLog implements Log {
   }
 
   #hasRoomForSpare(): boolean {
-    this.hasRoom()
+    this.#checkDiskIfDue()
     return this.#room.freeBytes >= this.#spare.missingBytes + this.#deps.segmentSizeBytes
   }
 
@@ -413,6 +415,8 @@ export class DurableLog implements Log {
    * the spare's header is durable, so after a crash the next segment exists under one of its two names.
    */
   #cut(): void {
+    // A new segment would begin in the directory that has replaced ours, and pass every later check.
+    this.#ensureInPlace()
     // A log from before this mark existed may have used the last sector.
     const hasMark = this.#fits(syncMarkerRecordBytes, 0)
     try {
@@ -489,7 +493,22 @@ export class DurableLog implements Log {
     return this.#deps.segmentSizeBytes - alignToSector(startBytes) - segmentReservedTailBytes - sectorBytes
   }
 
+  #checkDiskIfDue(): void {
+    if (this.#deps.monotonicMs() - this.#room.checkedMs >= roomCheckEveryMs) this.#room = this.#measureRoom()
+  }
+
+  /** Writes to a file that was deleted or replaced still succeed, but the next start would not find them. */
+  #ensureInPlace(): void {
+    const { path } = this.#current
+    if (this.#file.isAt(path)) return
+    this.#failure = new WalError('wal/broken', `${path} was deleted, moved or replaced while it was in use`, {
+      hint: `stop the store, and put the original ${this.#deps.directory} back or restore a backup: a copy lacks the latest writes`,
+    })
+    throw this.#failure
+  }
+
   #measureRoom(): { readonly checkedMs: number; readonly freeBytes: number } {
+    this.#ensureInPlace()
     return { checkedMs: this.#deps.monotonicMs(), freeBytes: this.#deps.disk.freeBytes(this.#folder) }
   }
 

@@ -4,6 +4,7 @@ import {
   closeSync,
   constants,
   fdatasyncSync,
+  fstatSync,
   fsyncSync,
   mkdirSync,
   openSync,
@@ -126,6 +127,11 @@ function openNodeFile(path: string, opened: number, closed: () => void): DiskFil
     read: (target, position) => readSync(descriptor, target, 0, target.length, position),
     write: (bytes, position) => writeSync(descriptor, bytes, 0, bytes.length, position),
     sync: () => fdatasyncSync(descriptor),
+    isAt: (name) => {
+      const own = fstatSync(descriptor, { bigint: true })
+      const named = statSync(name, { bigint: true, throwIfNoEntry: false })
+      return named?.dev === own.dev && named.ino === own.ino
+    },
     close: () => {
       if (descriptor === -1) return
       descriptor = -1

@@ -4,11 +4,13 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import {
   closeSync,
   constants,
+  cpSync,
   fstatSync,
   mkdtempSync,
   openSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -258,5 +260,46 @@ describe('what is closed after a failure is closed once', () => {
     file.close()
     expect(fstatSync(other).size).toBe(0)
     closeSync(other)
+  })
+})
+
+describe.each([
+  ['deleted', (folder: string) => rmSync(folder, { recursive: true })],
+  [
+    'replaced by a copy',
+    (folder: string) => {
+      renameSync(folder, `${folder}.old`)
+      cpSync(`${folder}.old`, folder, { recursive: true })
+    },
+  ],
+])('a log whose files were %s', (_, displace) => {
+  const gone = expect.objectContaining({ code: 'wal/broken', message: expect.stringContaining('deleted, moved or') })
+  function openDisplaced(laterMs: number) {
+    let nowMs = 0
+    const { log } = openLog({ directory, identity, segmentSizeBytes, monotonicMs: () => nowMs })
+    log.append({ entries: [entry(1, 1, 'x'.repeat(40_000))] })
+    log.sync()
+    displace(join(directory, 'log'))
+    nowMs += laterMs
+    return log
+  }
+
+  it('confirms nothing after a second', () => {
+    using log = openDisplaced(1000)
+    log.append({ entries: entries(2, 2, 1) })
+    expect(() => log.sync()).toThrow(gone)
+    expect(() => log.append({ entries: entries(3, 3, 1) })).toThrow(gone)
+  })
+  it('fails while it is idle', () => {
+    using log = openDisplaced(1000)
+    expect(() => log.hasRoom()).toThrow(gone)
+  })
+  it('begins no segment', () => {
+    using log = openDisplaced(0)
+    expect(() => log.append({ entries: [entry(2, 1, 'x'.repeat(40_000))] })).toThrow(gone)
+  })
+  it('removes no segment', () => {
+    using log = openDisplaced(0)
+    expect(() => log.release({ index: 1, term: 1 }, 1)).toThrow(gone)
   })
 })

@@ -160,7 +160,8 @@ function diskOf(image: Image): MemoryDisk {
     return parent
   }
   const freeBytes = (): number => disk.capacityBytes - usedBytes(image)
-  const openNode = (path: string, node: Node): DiskFile => openFile(path, node, { ensurePower, operate, freeBytes })
+  const openNode = (path: string, node: Node): DiskFile =>
+    openFile(path, node, { names, ensurePower, operate, freeBytes })
 
   const disk: MemoryDisk = {
     onOperation: () => undefined,
@@ -262,9 +263,14 @@ type Operate = <T>(
 ) => T
 
 /** The parts of a disk that an open file needs. */
-type DiskAccess = { readonly ensurePower: () => void; readonly operate: Operate; readonly freeBytes: () => number }
+type DiskAccess = {
+  readonly names: ReadonlyMap<string, Node>
+  readonly ensurePower: () => void
+  readonly operate: Operate
+  readonly freeBytes: () => number
+}
 
-function openFile(path: string, node: Node, { ensurePower, operate, freeBytes }: DiskAccess): DiskFile {
+function openFile(path: string, node: Node, { names, ensurePower, operate, freeBytes }: DiskAccess): DiskFile {
   let isOpen = true
   const ensureOpen = (): void => {
     ensurePower()
@@ -299,6 +305,10 @@ function openFile(path: string, node: Node, { ensurePower, operate, freeBytes }:
         node.unsynced = []
       }
       operate('sync', path, 0, flush, lose)
+    },
+    isAt: (name) => {
+      ensureOpen()
+      return names.get(name) === node
     },
     close: () => {
       isOpen = false
