@@ -84,6 +84,31 @@ describe('lock', () => {
     expect((await api.leaseLeases({})).leases).toEqual([{ id: holder.lease }])
   })
 
+  /** Runs a program under the lock that ends when the test lets it, and notes that. */
+  async function startJob(ttl: string) {
+    const store = await startStore()
+    const [file, interrupt] = [join(store.folder, 'job'), new AbortController()]
+    const program = ['/bin/sh', '-c', 'touch "$0"; while [ -e "$0" ]; do sleep 0.02; done; touch "$0.done"', file]
+    const ended = store.kvctl(['lock', '--ttl', ttl, 'job', '--', ...program], { signal: interrupt.signal })
+    await expect.poll(() => existsSync(file)).toBe(true)
+    return { ...store, file, interrupt, ended }
+  }
+
+  it('is kept after an interrupt until the program has ended by itself', async () => {
+    const { keysBelow, file, interrupt, ended } = await startJob('3600')
+    interrupt.abort()
+    expect(await keysBelow('job/')).toHaveLength(1)
+    rmSync(file)
+    expect(await ended).toMatchObject({ exit: 0, stderr: '' })
+    expect([existsSync(`${file}.done`), await keysBelow('job/')]).toEqual([true, []])
+  })
+
+  it('stops the program when the lease is lost', async () => {
+    const { api, ended } = await startJob('3')
+    for (const { id } of (await api.leaseLeases({})).leases) await api.leaseRevoke({ id })
+    expect(await ended).toMatchObject({ exit: 1, stderr: 'Error: session expired\n' })
+  })
+
   it('gets the lock after a wait that is longer than the TTL of its token', async () => {
     let skippedMs = 0
     const clock = {

@@ -12,29 +12,36 @@ import { runProgram } from './run-program.ts'
 
 const electionTtlSeconds = 60
 
+/** The context of a lease. `lost` fires when the lease may have ended; `signal` fires then and on an interrupt. */
+type Session = V3Context & { readonly lost: AbortSignal }
+
 export const lock = defineV3Command({
   usage: 'NAME [-- PROGRAM [ARGUMENT...]]',
   description: [
     'Holds the lock until it is interrupted, or while PROGRAM runs. PROGRAM gets ETCD_LOCK_KEY, and ETCD_LOCK_REV as a',
-    'fencing token. If the lock is lost, it gets SIGTERM.',
+    'fencing token. If the lock is lost, PROGRAM gets SIGTERM, but its children do not. After an interrupt, kvctl keeps',
+    'the lock until PROGRAM ends.',
   ].join('\n'),
   flags: { ttl: integerFlag({ default: 10, help: 'Seconds after which the lock of a dead holder is free' }) },
   async run(outer, { flags, args: [name, ...program] }) {
     if (name === undefined) throw badArguments('lock takes a lock name argument and an optional command to execute')
     checkFormat(outer)
+    let hasSucceeded = false
     await acquireAndHold(
       outer,
       flags.ttl,
       (api, lease, options) => api.lock({ name: Buffer.from(name), lease }, options),
-      async (context, api, { key, header }) => {
-        if (program.length === 0) return await printAndHold(context, api, key)
+      async (session, api, { key, header }) => {
+        if (program.length === 0) return await printAndHold(session, api, key)
+        session.signal.throwIfAborted()
         const variables = { ETCD_LOCK_KEY: Buffer.from(key).toString(), ETCD_LOCK_REV: String(header?.revision) }
-        const failed = await runProgram(context, program, variables)
+        // An interrupt is not passed on, as in etcdctl: a shell would die of it and leave its command without the lock.
+        const failed = await runProgram({ ...session, signal: session.lost }, program, variables)
         if (failed) throw failure(failed.reason, failed.exit)
+        hasSucceeded = true
       },
     )
-    // A program that was stopped has not done its work.
-    if (program.length > 0) outer.signal.throwIfAborted()
+    if (program.length > 0 && !hasSucceeded) outer.signal.throwIfAborted()
   },
 })
 
@@ -85,7 +92,7 @@ async function acquireAndHold<Grant>(
   outer: V3Context,
   ttlSeconds: number,
   acquire: (api: EtcdApi, lease: bigint, options: CallOptions) => Promise<Grant>,
-  hold: (context: V3Context, api: EtcdApi, grant: Grant) => Promise<void>,
+  hold: (session: Session, api: EtcdApi, grant: Grant) => Promise<void>,
 ): Promise<void> {
   await using api = await connect(outer)
   for (let isRetrying = true; isRetrying && !outer.signal.aborted;) {
@@ -103,12 +110,12 @@ async function acquireAndHold<Grant>(
   }
 }
 
-/** Runs `use` with a lease that is kept alive. Its signal fires on an interrupt, and when the lease may have ended. */
+/** Runs `use` with a lease that is kept alive. */
 async function withSession(
   outer: V3Context,
   api: EtcdApi,
   ttlSeconds: number,
-  use: (context: V3Context, lease: bigint) => Promise<void>,
+  use: (session: Session, lease: bigint) => Promise<void>,
 ): Promise<void> {
   const { id, ttl } = await api.leaseGrant({ ttl: ttlSeconds })
   const [lost, done] = [new AbortController(), new AbortController()]
@@ -119,7 +126,7 @@ async function withSession(
   const onEnd = (): void => void (done.signal.aborted || lost.abort())
   const renewing = renew().then(onEnd, onEnd)
   try {
-    await use({ ...outer, signal: AbortSignal.any([outer.signal, lost.signal]) }, id)
+    await use({ ...outer, signal: AbortSignal.any([outer.signal, lost.signal]), lost: lost.signal }, id)
   } catch (error) {
     if (!outer.signal.aborted && !lost.signal.aborted) throw error
   } finally {
