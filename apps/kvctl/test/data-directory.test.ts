@@ -1,5 +1,14 @@
 /** backup, dump and check on directories that the log itself has written. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { StoreCommand } from '@cluster/kv-store'
@@ -255,6 +264,8 @@ describe('a rescue changes nothing and calls no systemctl', () => {
     ['restore GOOD', 1, 'Add --yes'],
     ['restore --yes --dry-run GOOD', 0, 'dry run'],
     ['restore --yes DAMAGED', 1, 'is damaged at byte'],
+    ['restore --yes --data-dir LINK GOOD', 1, 'is a symbolic link to'],
+    ['restore --yes --dry-run --data-dir /proc/ GOOD', 1, '/proc is a mount point'],
     ['recover', 1, 'Add --yes'],
     ['recover --yes --dry-run', 0, 'dry run'],
     ['reset-root-password', 1, 'the password is empty'],
@@ -263,14 +274,28 @@ describe('a rescue changes nothing and calls no systemctl', () => {
     await writeFolder(data, { commands: keys(1) })
     await writeFolder(damaged, { commands: keys(100) })
     damage(damaged)
+    symlinkSync('data', join(folder, 'link'))
     vi.stubEnv('PATH', folder)
     onTestFinished(() => void vi.unstubAllEnvs())
     const before = readdirSync(folder, { recursive: true })
-    const [command = '', ...words] = line.split(' ').map((word) => ({ GOOD: data, DAMAGED: damaged })[word] ?? word)
+    const paths: Record<string, string> = { GOOD: data, DAMAGED: damaged, LINK: join(folder, 'link/') }
+    const [command = '', ...words] = line.split(' ').map((word) => paths[word] ?? word)
     const ran = await run([command, '--data-dir', data, ...words], { program: 'kvctl', password: '' })
     expect(ran).toMatchObject({ exit, stderr: expect.stringContaining(message) })
     expect(readdirSync(folder, { recursive: true })).toEqual(before)
   })
+})
+
+it('a restore whose rename fails puts the data back, and says that the unit is stopped', async () => {
+  const data = join(folder, 'data')
+  await writeFolder(data, { commands: keys(1) })
+  writeFileSync(join(folder, 'systemctl'), `#!/bin/sh\nrm -r ${data}.restoring\n`, { mode: 0o755 })
+  vi.stubEnv('PATH', `${folder}:${process.env['PATH']}`)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const before = readdirSync(folder, { recursive: true }).sort()
+  const ran = await run(['restore', '--yes', '--data-dir', data, data], { program: 'kvctl' })
+  expect(ran).toMatchObject({ exit: 1, stderr: expect.stringContaining('systemctl start kvd') })
+  expect(readdirSync(folder, { recursive: true }).sort()).toEqual(before)
 })
 
 it('reset-root-password refuses a password that is not UTF-8', async () => {

@@ -1,7 +1,7 @@
 /** `restore`, `recover` and `reset-root-password`: the rescue procedures of a kvd that systemd runs. They need root. */
 
 import { execFile } from 'node:child_process'
-import { existsSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, lstatSync, readlinkSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { lchown, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { confirm, confirmationFlags, type FlagValues, stringFlag } from '@cluster/cli'
@@ -13,6 +13,7 @@ import { copyDataDirectory } from '../copy-directory.ts'
 import { inspectDataDirectory, withFileErrors } from '../data-directory.ts'
 import { defineKvctlCommand } from '../define-command.ts'
 import { kvctlError } from '../failure.ts'
+import { describeFileError } from '../file-errors.ts'
 
 const flags = {
   dataDir: stringFlag({ placeholder: 'DIR', default: '/var/lib/kvd/data', help: 'The data directory of the store' }),
@@ -69,6 +70,32 @@ async function refuseOnFleetMember({ dataDir }: Service): Promise<void> {
     )
 }
 
+/**
+ * Refuses a data directory that a rename cannot replace on its own disk. A link is not followed, because the store's
+ * user owns its folder, and could make root move any directory aside.
+ */
+async function refuseIrreplaceable(dataDir: string): Promise<void> {
+  const path = resolve(dataDir)
+  const found = withFileErrors('stat', path, () => lstatSync(path, { throwIfNoEntry: false }))
+  if (found === undefined) return
+  if (found.isSymbolicLink())
+    throw kvctlError(
+      `${path} is a symbolic link to ${resolve(realpathSync(dirname(path)), readlinkSync(path))}`,
+      'if that is the data directory of the store, name it with --data-dir',
+    )
+  // A bind mount can have the device of its parent, so only the kernel's list shows it. See proc_pid_mountinfo(5).
+  const listed = realpathSync(path).replace(
+    /[ \t\n\\]/g,
+    (one) => `\\${one.charCodeAt(0).toString(8).padStart(3, '0')}`,
+  )
+  const mounts = await readFile('/proc/self/mountinfo', 'utf8').catch(() => '')
+  if (mounts.split('\n').some((line) => line.split(' ')[4] === listed))
+    throw kvctlError(
+      `${path} is a mount point, which cannot be moved aside`,
+      `stop the store, mount the disk at ${dirname(path)} instead, move its files into ${path}, and restore again`,
+    )
+}
+
 /** Gives a new directory to the user of the store, who owns the data directory or else its parent. */
 async function giveToStore(path: string, dataDir: string): Promise<void> {
   const { uid, gid } = await stat(existsSync(dataDir) ? dataDir : dirname(resolve(dataDir)))
@@ -91,6 +118,7 @@ export const restore = defineKvctlCommand({
     await refuseOnFleetMember(service)
     const { dataDir, unit } = service
     if (backup === undefined) throw kvctlError('no backup given', 'name a directory that "kvctl backup" has made')
+    await refuseIrreplaceable(dataDir)
     // A dry run must not promise to restore what is no backup.
     if (service.dryRun) inspectDataDirectory(backup)
     const effects = [`Moves ${dataDir} aside, and restarts ${unit} as a cluster of one with the data of ${backup}.`]
@@ -103,8 +131,16 @@ export const restore = defineKvctlCommand({
     await giveToStore(staged, dataDir)
     await systemctl(unit, 'stop', unit)
     const hasData = existsSync(dataDir)
-    if (hasData) await rename(dataDir, aside)
-    await rename(staged, dataDir)
+    try {
+      if (hasData) await rename(dataDir, aside)
+      await rename(staged, dataDir)
+    } catch (error) {
+      // The unit is not started here: its operator may have stopped it before, together with all other members.
+      if (existsSync(aside)) await rename(aside, dataDir)
+      await rm(staged, { recursive: true, force: true })
+      const hint = `the data is unchanged, and ${unit} is stopped; to start it: systemctl start ${unit}`
+      throw kvctlError(describeFileError('replace', dataDir, error), hint)
+    }
     await flushDirectory(dirname(staged))
     await restartWith(service, startRequestFiles.forceNewCluster)
     context.io.stdout.write(
