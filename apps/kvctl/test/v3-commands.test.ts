@@ -138,6 +138,24 @@ describe('lock', () => {
   })
 })
 
+it('endpoint health --cluster fails for a member that has never started', async () => {
+  // A member advertises the port that it was given, so that must not be 0.
+  const listenAt = (port: number) => [{ address: { kind: 'tcp', host: '127.0.0.1', port } as const }]
+  const [clientPort, peerPort] = [await freePort(), await freePort()]
+  const { api, kvctl } = await startStore({
+    listen: listenAt(clientPort),
+    peerPort: { listen: listenAt(peerPort) },
+    member: { peerUrls: [`http://127.0.0.1:${peerPort}`] },
+  })
+  expect(await kvctl(['endpoint', 'health', '--cluster'])).toMatchObject({ exit: 0 })
+  const { member } = await api.memberAdd({ peerUrls: ['http://127.0.0.1:1'], isLearner: true })
+  expect(await kvctl(['endpoint', 'health', '--cluster'])).toMatchObject({
+    exit: 1,
+    stdout: expect.stringContaining('is healthy'),
+    stderr: expect.stringContaining(`member ${member?.id.toString(16)} is unhealthy: it has no client URL`),
+  })
+})
+
 describe('global flags', () => {
   it('accept an unknown certificate only with --insecure-skip-tls-verify', async () => {
     const { url, kvctl } = await startStore({ tls: selfSigned('localhost') })

@@ -20,10 +20,18 @@ import {
 
 const cluster = booleanFlag({ help: 'Ask every member of the cluster, not only the given endpoints' })
 
-async function targetsOf(context: V3Context, isWholeCluster: boolean): Promise<readonly string[]> {
-  if (!isWholeCluster) return endpointsOf(context)
+/** The endpoints to ask, and the members that have none: a member publishes its client URLs when it first starts. */
+async function targetsOf(
+  context: V3Context,
+  isWholeCluster: boolean,
+): Promise<{ readonly endpoints: readonly string[]; readonly unstarted: readonly string[] }> {
+  if (!isWholeCluster) return { endpoints: endpointsOf(context), unstarted: [] }
   await using api = await connect(context)
-  return (await api.memberList({})).members.flatMap(({ clientUrls }) => clientUrls)
+  const { members } = await api.memberList({})
+  return {
+    endpoints: members.flatMap(({ clientUrls }) => clientUrls),
+    unstarted: members.flatMap(({ id, clientUrls }) => (clientUrls.length > 0 ? [] : `member ${id.toString(16)}`)),
+  }
 }
 
 async function callAt<Value>(context: V3Context, endpoint: string, call: (api: EtcdApi) => Promise<Value>) {
@@ -40,7 +48,7 @@ async function askEach<Value>(
 ): Promise<void> {
   const answers: [string, Value][] = []
   let reason: string | undefined
-  for (const endpoint of await targetsOf(context, isWholeCluster)) {
+  for (const endpoint of (await targetsOf(context, isWholeCluster)).endpoints) {
     try {
       answers.push([endpoint, await callAt(context, endpoint, call)])
     } catch (error) {
@@ -100,7 +108,8 @@ const health = defineV3Command({
       const error = await callAt(context, endpoint, checkHealth).then(() => '', reasonOf)
       return { endpoint, health: error === '', took: renderGoDuration(clock.monotonicMs() - startMs), error }
     }
-    const probed = await Promise.all((await targetsOf(context, flags.cluster)).map(probe))
+    const { endpoints, unstarted } = await targetsOf(context, flags.cluster)
+    const probed = await Promise.all(endpoints.map(probe))
     const split = await findSplit(
       context,
       probed.flatMap((one) => (one.health ? one.endpoint : [])),
@@ -111,6 +120,8 @@ const health = defineV3Command({
         return { ...one, health: error === '', error }
       }),
     )
+    for (const endpoint of unstarted)
+      results.push({ endpoint, health: false, took: '0s', error: 'it has no client URL; it may never have started' })
     const uncommitted = probed.flatMap((one) => (one.health ? [] : one.endpoint))
     const [healthy, failed] = [results.filter((one) => one.health), results.filter((one) => !one.health)]
     print(context, {
