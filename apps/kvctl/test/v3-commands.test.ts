@@ -156,6 +156,13 @@ it('endpoint health --cluster fails for a member that has never started', async 
   })
 })
 
+it('watch names the program and the cause if a value is too large for a variable', async () => {
+  const { api, kvctl } = await startStore()
+  await api.put({ key: Buffer.from('a'), value: Buffer.alloc(3 * 2 ** 18, 0) })
+  const { stderr } = await kvctl(['watch', '--rev', '1', 'a', '--', 'true'])
+  expect(stderr).toContain('exec: "true": argument list too long')
+})
+
 describe('global flags', () => {
   it('accept an unknown certificate only with --insecure-skip-tls-verify', async () => {
     const { url, kvctl } = await startStore({ tls: selfSigned('localhost') })
