@@ -14,6 +14,7 @@ import {
   durationFlag,
   listenUrlsFlag,
   nameListFlag,
+  quotaFlag,
   textFlag,
   toggleFlag,
   urlListFlag,
@@ -59,8 +60,7 @@ const v3 = {
     '0',
     'history to keep: a duration such as 30m, or hours (periodic), or a number of revisions; 0: only clients compact',
   ),
-  quotaBackendBytes: countFlag(
-    0,
+  quotaBackendBytes: quotaFlag(
     'memory for the keys of both APIs and their history, above which writes are refused; 0: 2 GiB',
   ),
   maxRequestBytes: countFlag(

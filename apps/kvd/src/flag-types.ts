@@ -20,6 +20,13 @@ export const countFlag = (initial: number, help: string): Flag<number> => ({
     orParseError(/^\d+$/.test(given) && Number.isSafeInteger(Number(given)) ? Number(given) : undefined),
 })
 
+/** A quota in bytes. etcd takes a negative one for "no quota", which a store in memory cannot offer. */
+export function quotaFlag(help: string): Flag<number> {
+  const count = countFlag(0, help)
+  const refusal = 'the quota cannot be turned off; give a number of bytes that fits into memory'
+  return { ...count, parse: (given) => (/^-\d+$/.test(given) ? err(refusal) : count.parse(given)) }
+}
+
 /** A duration as Go writes it, such as `1m30s`, in ms. */
 export const durationFlag = (initialMs: number, help: string): Flag<number> =>
   defineFlag(

@@ -40,6 +40,10 @@ describe('flags', () => {
     [['--name'], 'flag needs an argument: -name'],
     [['--debug=yes'], 'invalid boolean value "yes" for -debug: parse error'],
     [['--snapshot-count', '-1'], 'invalid value "-1" for flag -snapshot-count: parse error'],
+    [
+      ['--quota-backend-bytes', '-1'],
+      'invalid value "-1" for flag -quota-backend-bytes: the quota cannot be turned off; give a number of bytes that fits into memory',
+    ],
     [['--snapshot-count', '1e3'], 'invalid value "1e3" for flag -snapshot-count: parse error'],
     [
       ['--listen-client-urls', 'ftp://a:1'],
