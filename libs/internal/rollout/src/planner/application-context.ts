@@ -5,6 +5,7 @@ import {
   automaticRollbackTarget,
   type RevisionRecord,
 } from '../application.ts'
+import { backupJobOf, isBackupUnit } from '../data/backup-set.ts'
 import type { StepCause } from '../facts/cause.ts'
 import type { Revision } from '../revision.ts'
 import { wantedRecord } from '../revision-instances.ts'
@@ -150,10 +151,17 @@ export const unitsWithText = (cluster: Observation, texts: ReadonlyMap<string, U
   [...texts].flatMap(([name, text]) => storedUnits(cluster, [name]).map((unit) => ({ unit, text })))
 
 /** A group that ran before the application took it over has no text to go back to, and must not be removed. */
-export function mayRollBack({ application, contents }: ApplicationContext, group: string): boolean {
+export function mayRollBack(context: ApplicationContext, group: string): boolean {
+  const { application, contents } = context
   const { revisions, good = 0 } = application
   const spec = contents.last.groups.get(group)
   if (spec === undefined) return true
+  // A backup stays with the unit that it saves. An existing backup service differs only in its secret, which goes back.
+  if (isBackupUnit(group) && (group.endsWith('.timer') || !contents.good?.groups.has(group))) {
+    const job = group.replace(/timer$/, 'service')
+    if ([...contents.last.groups.keys()].some((name) => backupJobOf(name) === job && !mayRollBack(context, name)))
+      return false
+  }
   const wasTakenOver = revisions.some(({ number, takenOver }) => number > good && takenOver?.includes(group))
   return allowsAutoRollback(spec) && !wasTakenOver
 }

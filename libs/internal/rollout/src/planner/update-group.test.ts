@@ -35,6 +35,27 @@ it('an automatic rollback builds the earlier image again before a worker returns
   expect(happened.slice(-3)).toEqual(['start worker dies', 'start x-build v1', 'start worker v1'])
 })
 
+it.each([
+  ['', '', 'hourly'],
+  ['Backup=daily', '', 'hourly'],
+  ['Backup=daily', 'AutoRollback=yes', 'daily'],
+])('after an automatic rollback to %j, a database with %j is backed up %s', (before, consent, schedule) => {
+  const groupsOf = (backup: string, version: string) => {
+    const files = createSourceTree({
+      'db.service': `[Service]\nExecStart=/bin/program v1\nStateDirectory=db\n[X-Fleet]\n${backup}\n${consent}\n`,
+      'web.service': `[Service]\nExecStart=/bin/program ${version}\n[X-Fleet]\nStartAfter=db.service\n`,
+    })
+    const built = buildRevision({ name: 'shop', files })
+    return built.ok ? built.value.revision.groups : []
+  }
+  const { apply, units, application } = clusterWith(...groupsOf(before, 'v1'))
+  apply(...groupsOf('Backup=hourly', 'dies'))
+  expect(application().state).toBe('rolled-back')
+  expect(units.get('db.service')?.text).toContain(`Backup=${schedule}`)
+  expect(units.get('fleet-backup-db.timer')?.text).toContain(`OnCalendar=${schedule}`)
+  expect(units.has('fleet-backup-db.service')).toBe(true)
+})
+
 it('a rollback by hand runs a global oneshot on one machine at a time', () => {
   const { commit, pass } = clusterWith(group('setup', 'v2', oneshot, 'Global=true'))
   commit([group('setup', 'v1', oneshot, 'Global=true')], { cause: { kind: 'rollback', to: 1 } })
