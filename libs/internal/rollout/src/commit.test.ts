@@ -248,7 +248,8 @@ describe('a rollback of units with data', () => {
     ['keeps the version', db(2), [], db(2)],
     ['downgrades one that is named', db(2), ['db.service'], db(1)],
     ['downgrades one with AutoRollback=yes', db(2, 'AutoRollback=yes'), [], db(1)],
-    ['takes back a change that leaves the program alone', db(1, 'Port=1'), [], db(1)],
+    ['keeps a setting that leaves the program alone', db(1, 'Port=1'), [], db(1, 'Port=1')],
+    ['keeps the retention of backups', db(1, 'BackupKeep=10y'), [], db(1, 'BackupKeep=10y')],
   ])('%s', (_, later, downgrade, expected) =>
     expect(deployed([db(1), web(1)], [later, web(2)]).back(...downgrade)).toMatchObject({
       value: { revision: content(expected, web(1)) },
@@ -257,6 +258,8 @@ describe('a rollback of units with data', () => {
 
   it.each([
     ['differs in nothing else', [[db(2), web(1)]], 'db.service'],
+    ['differs only in a setting', [[db(1, 'Port=1'), web(1)]], 'db.service'],
+    ['has the earlier name and retention', [[withData('pg.service', 1, 'BackupKeep=10y'), web(2)]], 'pg.service'],
     ['has the earlier name of the unit', [[withData('pg.service', 2), web(2)]], 'pg.service'],
     ['has a unit that was upgraded and removed', [[db(2), web(1)], [web(2)]], 'db.service'],
   ])('is refused until the unit is named, if the revision %s', (_, later, name) => {
@@ -364,7 +367,26 @@ describe('a rollback of units with data', () => {
     const back = (...revisions: RevisionGroup[][]) => deployed(...revisions).rollback(1).revision
     expect(back([db(1), web(1)], [db(2), backup, web(2)])).toEqual(content(db(2), backup, web(1)))
     expect(back([db(1), backup, web(1)], [db(2), web(2)])).toEqual(content(db(2), web(1)))
+    const saved = db(1, 'Backup=daily')
+    expect(back([db(1), web(1)], [saved, backup, web(2)])).toEqual(content(saved, backup, web(1)))
   })
+
+  it('keeps a unit without data that has changed the backup of its companions', () => {
+    const saver = (keep: string) => group('saver.service', textOf('saver', 'Backup=daily', `BackupKeep=${keep}`))
+    expect(deployed([db(1), saver('2d'), web(1)], [db(1), saver('10y'), web(2)]).back()).toMatchObject({
+      value: { revision: content(db(1), saver('10y'), web(1)) },
+    })
+  })
+
+  it('does not count a restart or a new value of a secret as a change of the unit', () => {
+    const later = db(1, 'Secret=password@2', 'RestartGeneration=2')
+    expect(deployed([db(1, 'Secret=password@1')], [later]).back()).toMatchObject({ ok: true })
+  })
+
+  it('restores the earlier name of a unit with the same program and backup', () =>
+    expect(deployed([db(1)], [withData('pg.service', 1, 'Port=1')]).back()).toMatchObject({
+      value: { revision: content(db(1)) },
+    }))
 
   it('does not upgrade an instance that the update has not reached', () => {
     const [old, now] = [withData('db@.service', 1), withData('db@.service', 2)]

@@ -114,7 +114,7 @@ export const rollbackTarget = (
 
 /**
  * The proposal of `rollback`: the texts and files of revision `to`, with today's counts and secrets. A group with data and
- * without `AutoRollback=yes` keeps the program that it has, unless `downgrade` has its name, such as `db.service`.
+ * without `AutoRollback=yes` keeps the text that it has, unless `downgrade` has its name, such as `db.service`.
  */
 export function proposeRollback(
   stored: StoredApplication,

@@ -55,7 +55,7 @@ export function keptAfterFailure(stored: StoredApplication, units: UnitTexts): r
   return findKeptGroups(stored, units, base, stays).filter(({ from }) => from === undefined || from.number > good)
 }
 
-/** The groups with data that would run another program, or with other files, if they got the texts of `base`. */
+/** The groups with data, or with the settings of a backup, that would change if they got the texts of `base`. */
 export const keptForData = (stored: StoredApplication, units: UnitTexts, base: Revision): readonly KeptGroup[] =>
   findKeptGroups(stored, units, base, (has, old) => old !== undefined && isDowngrade(has, old))
 
@@ -114,7 +114,7 @@ export function findDataTakeovers(
         ? !byGroup.has(group.name)
         : places.length > 0 && !names.has(other.name) && placesOf(other).some((place) => places.includes(place)),
     )
-    if (writer === undefined || !isDowngrade(optionsOf(writer), optionsOf(group))) return []
+    if (writer === undefined || !isTakeover(optionsOf(writer), optionsOf(group))) return []
     return { group: group.name, writer: writer.name }
   })
 }
@@ -204,9 +204,26 @@ function withLaggingInstances(group: RevisionGroup, stored: StoredApplication, u
   return { ...group, instances: [...instances.values()] }
 }
 
-/** The cluster cannot read versions, so any other command line, environment or file counts. */
+/** Any change of a unit with data counts. A unit without data may have the backup settings of its companions. */
 const isDowngrade = (has: Options, old: Options): boolean =>
-  guardsData({ options: has }) && programOf(has) !== programOf(old)
+  describeUnit({ options: has }).data.policy.guardsDowngrade
+    ? guardsData({ options: has }) && ownTextOf(has) !== ownTextOf(old)
+    : backupOf(has) !== backupOf(old)
+
+/** Another name changes other lines too, so only the program and the backup count. The cluster cannot read versions. */
+const isTakeover = (writer: Options, old: Options): boolean =>
+  guardsData({ options: writer }) && (programOf(writer) !== programOf(old) || backupOf(writer) !== backupOf(old))
+
+/** A text without the restarts and the versions of secrets, which every rollback takes from the present. */
+const ownTextOf = (options: Options): string =>
+  renderOptions(
+    withoutSecretBinding(options)
+      .filter(({ name }) => name !== 'RestartGeneration')
+      .map((option) => (option.name === 'Secret' ? { ...option, value: option.value.replace(/@\d+$/, '') } : option)),
+  )
+
+const backupOf = (options: Options): string =>
+  renderOptions(options.filter(({ section, name }) => section === 'X-Fleet' && name.startsWith('Backup')))
 
 const programOf = (options: Options): string => renderProgram(withoutSecretBinding(options))
 
