@@ -55,14 +55,18 @@ async function runCommand(context: DataContext, { unit, command }: Command): Pro
   const [limit, ended] = [new AbortController(), new AbortController()]
   void clock.sleep(set.pauseMs, ended.signal).then(() => ended.signal.aborted || limit.abort())
   const signal = AbortSignal.any([context.signal, limit.signal])
-  let lastLine = ''
+  // A program may print its cause, and then a line about its cleanup.
+  let lastLines: readonly string[] = []
   const onLine = (line: string): void => {
     say(line)
     // The agent masks secrets in a failure, which it could not do in a line that was cut.
-    if (line.trim() !== '') lastLine = line.length > 300 ? '' : `: ${line}`
+    if (line.trim() !== '') lastLines = line.length > 300 ? [] : [...lastLines.slice(-2), line]
   }
   const outcome = await units.exec(unit, ['/bin/sh', '-c', command], onLine, signal).then(
-    (code) => (code === 0 ? undefined : `has ended with status ${code}${lastLine}`),
+    (code) =>
+      code === 0
+        ? undefined
+        : `has ended with status ${code}${lastLines.length > 0 ? ': ' : ''}${lastLines.join('; ')}`,
     (error: unknown) => `has failed: ${failureOf(error).text}`,
   )
   ended.abort()

@@ -54,9 +54,12 @@ it('a failed command fails the backup with its last line, and its copy is delete
   const { home, dump, repository } = createDatabase()
   home.units.programs.set('dump', (print) => {
     print('disk full')
+    print('cleaning up')
     return dump() + 3
   })
-  expect((await home.backup()).failure?.text).toBe('BackupCommand= of db.service has ended with status 3: disk full')
+  expect((await home.backup()).failure?.text).toBe(
+    'BackupCommand= of db.service has ended with status 3: disk full; cleaning up',
+  )
   expect([repository.snapshots, existsSync(home.path(copy))]).toEqual([[], false])
 })
 
