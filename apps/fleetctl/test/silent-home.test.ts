@@ -285,7 +285,7 @@ it.each([
     await advance(world, 20_000)
     expect(served()).toEqual([])
     expect(await succeed('data list db')).toContain('m2 (replaced)')
-    expect(await succeed('data restore --dry-run db m2')).not.toContain('sends no heartbeats')
+    expect(await succeed('data restore --dry-run db m2')).not.toMatch(/sends no heartbeats|is left behind/)
     const status = (await run('status')).output
     const remedy = /copies are left.*current data.*"fleetctl (move [^"]*)".*data restore/s.exec(status)?.[1] ?? ''
     await succeed(`${remedy.replace('MACHINE', machine)} --yes`)

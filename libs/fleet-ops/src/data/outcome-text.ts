@@ -74,9 +74,9 @@ export function describeTransferPlan(backup: FleetBackup, wanted?: string): Line
     ]
   }
   const unknown = wanted === undefined ? 'the newest snapshot in the repository' : `snapshot ${wanted}`
-  const isElsewhere = from !== undefined && from !== to
   // A cluster restore marks a home as replaced although its machine is up.
   const isOwnSuccessor = from === replacedMachineId(to ?? '') && transfer?.homeAnswer === 'none'
+  const isElsewhere = from !== undefined && from !== to && !isOwnSuccessor
   const missing = dataMissingFrom(snapshot, backup)
   return [
     `${unit} gets ${snapshot ? describeSnapshot(snapshot, nowMs) : `${unknown} (its age is not known)`} on ${to}`,
