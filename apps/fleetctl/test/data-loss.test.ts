@@ -234,6 +234,15 @@ describe('data remove', () => {
     expect((await run('data remove --yes nothing')).exit).toBe(1)
   })
 
+  it('keeps what a restore has set aside on a former home, until its machine is named', async () => {
+    const { succeed, run, disks } = await openMovedShop()
+    await succeed('move --yes --with-data db m2')
+    await run('data remove --yes db')
+    expect(disks()).toEqual([[], [place], [place, `${place}.before-restore`]])
+    await succeed('data remove --yes db m3')
+    expect(disks()).toEqual([[], [place], []])
+  })
+
   it('keeps a copy that has come into use since the preview, or that the caller only names', async () => {
     const { succeed, cluster, disks } = await openMovedShop()
     await succeed('move --yes --leave-data db m2')

@@ -33,7 +33,7 @@ export async function findUnusedCopies(
   const all = await fleet.listDataCopies({ of }, signal)
   const homes = await fleet.listHomes(signal)
   const withLoss = async (copy: FleetDataCopy): Promise<UnusedCopy> => {
-    const loss = copy.kind === 'place' ? await findLoss(context, copy, homes) : undefined
+    const loss = await (copy.kind === 'place' ? findLoss : findFormerHomeLoss)(context, copy, homes)
     if (loss === undefined) return copy
     if (machineId !== undefined) return { ...copy, loss }
     const command = `fleetctl data remove ${shellQuoted(copy.unit)} ${copy.machineId}`
@@ -51,10 +51,13 @@ async function findLoss(context: OpsContext, copy: FleetDataCopy, homes: FleetHo
   const excluded = backups.flatMap((each) => each.excluded).filter((name) => isPathWithin(excludedKey(name), copy.data))
   if (excluded.length > 0)
     return `it may have the only copy of ${[...new Set(excluded)].join(', ')}, which backups and moves leave out`
-  return (await isOnFormerHome(context, copy, homes))
+  return await findFormerHomeLoss(context, copy, homes)
+}
+
+const findFormerHomeLoss = async (context: OpsContext, copy: FleetDataCopy, homes: FleetHomes) =>
+  isRemovable(copy) && (await isOnFormerHome(context, copy, homes))
     ? 'it is on a former home, and may have files that the present home lacks'
     : undefined
-}
 
 /** Whether a sticky unit that still exists has left this copy, and now has the same data directory on another machine. */
 async function isOnFormerHome(
