@@ -1,6 +1,6 @@
 /** The rows of "Bad days" in docs/reference/backups.md that need a cluster: the real `fleet-data` below the real agents and leader. */
 import { once } from 'node:events'
-import { chmodSync, existsSync } from 'node:fs'
+import { chmodSync, existsSync, readdirSync } from 'node:fs'
 import { createWorld, cutPowerInSwap, type World } from '@cluster/testing/support/backup-world'
 import { expect, it, vi } from 'vitest'
 import { database, openBackupWorld } from './backup-world.ts'
@@ -33,6 +33,7 @@ async function openCluster(program: World = createWorld()) {
     }
     const ended = new Set<string | undefined>()
     Object.assign(backups.jobs, {
+      discardStaging: disk.discardStaging,
       async readResult(job) {
         const { invocationId, activeState, wasStopped } = systemd.runtimeOf(job) ?? {}
         const orders = backups.orders.get(job)
@@ -139,6 +140,27 @@ it("a power cut of another machine fails the restore there, and the home's data 
   expect((await backup())?.transfer?.failure?.kind).toBe('machine-lost')
   await until(() => served().length > 0)
   expect(served()).toEqual(['m2: two'])
+})
+
+it.each([
+  ['data cancel', 'data cancel --yes db', false],
+  ['a power cut', 'data list', true],
+  ['a power cut and destroy', 'destroy --yes --force --no-block --have-backup-password shop/', true],
+])('the download of a restore is deleted after %s', async (_, line, isCut) => {
+  const { cluster, reach, until, diskOf, succeed } = await openShop()
+  const { jobs } = cluster.machine(2).backups
+  const { run } = jobs
+  const hang: typeof run = (job, task, signal) =>
+    task.action === 'install' ? once(signal, 'abort') : run(job, task, signal)
+  Object.assign(jobs, { run: hang })
+  const isStaged = () => readdirSync(diskOf(2).path('/var/lib')).some((name) => name.startsWith('.fleet-restore-'))
+  await cluster.client.startTransfer('db.service', { kind: 'restore', to: third, isForced: true })
+  await reach('install')
+  expect(isStaged()).toBe(true)
+  if (isCut) await cluster.powerOff(2).then(() => reach('failed'))
+  await succeed(line)
+  if (isCut) await cluster.powerOn(2)
+  await until(() => !isStaged())
 })
 
 it('after a failure in the swap at the home, the unit stays stopped and destroy is refused until a restore succeeds', async () => {

@@ -2,13 +2,21 @@
 import { once } from 'node:events'
 import { hostname } from 'node:os'
 import { createInterface } from 'node:readline'
-import { failureOf, machinePorts, runBackup, runCopyTask, runResticForOperator, runTask } from '@cluster/backup'
+import {
+  discardJournal,
+  failureOf,
+  machinePorts,
+  runBackup,
+  runCopyTask,
+  runResticForOperator,
+  runTask,
+} from '@cluster/backup'
 import { systemClock as clock } from '@cluster/prelude'
 import type { DataFailure, DataTask } from '@cluster/rollout'
 import { version } from './version.ts'
 
 const usage = `Usage: fleet-data restic ENVIRONMENT-FILE ARGUMENT...
-Runs restic with the variables of a restic.env. fleetd uses the commands "backup", "task" and "copies".`
+Runs restic with the variables of a restic.env. fleetd uses the commands "backup", "task", "copies" and "discard".`
 
 const stop = new AbortController()
 const common = { ...machinePorts, clock, signal: stop.signal, hostName: hostname() }
@@ -55,6 +63,10 @@ async function main([command, first, ...rest]: readonly string[]): Promise<numbe
   if (command === 'backup' && first !== undefined && rest[0] !== undefined) return backup(first, rest[0])
   if (command === 'task' && first !== undefined) return task(first)
   if (command === 'copies') return copies()
+  if (command === 'discard' && first !== undefined) {
+    discardJournal(first)
+    return 0
+  }
   if (command === 'restic' && first !== undefined)
     return runResticForOperator({ ...common, environmentFile: first }, rest)
   if (command === '--version') {

@@ -22,7 +22,6 @@ import {
 import type { LocalPlace } from './places.ts'
 import type { DataContext } from './ports.ts'
 import { locateRepository } from './repository-host.ts'
-import { discardAbandonedStaging } from './restore.ts'
 import {
   choosePlaces,
   listSnapshots,
@@ -189,7 +188,6 @@ const saveStopped = (
   })
 
 async function cleanUp(context: DataContext, expired: readonly string[]): Promise<void> {
-  await discardAbandonedStaging(context)
   if (expired.length === 0) return
   // Without waiting: the lock is exclusive, and the backups of other sets need the repository.
   await context.repository.forget(context, expired, { prune: true, waitMs: 0 })

@@ -2,11 +2,12 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, rmSync } from 'node:fs'
+import { basename } from 'node:path'
 import { createKeyedSerialQueue, messageOf, tryOrUndefined } from '@cluster/prelude'
 import type { BackupOrders, BackupResult, CopyTask, DataTask, DataTaskResult } from '@cluster/rollout'
 import * as v from 'valibot'
 import { runCommand } from './adapters/command.ts'
-import { jobFiles, readJson, shortNameOf, writeJson } from './job-files.ts'
+import { findAbandonedJournals, jobFiles, readJson, shortNameOf, writeJson } from './job-files.ts'
 
 const runningSchema = v.object({
   pid: v.number(),
@@ -53,7 +54,12 @@ export function createDataJobs(program: readonly string[], root = '') {
       return JSON.parse(stdout)
     },
     run: (job: string, task: DataTask, signal: AbortSignal): Promise<unknown> =>
-      enqueue(job, () => runTask(program, job, task, signal)),
+      enqueue(shortNameOf(job), () => runTask(program, job, task, signal)),
+    async discardStaging(transferringJobs: readonly string[], signal: AbortSignal): Promise<void> {
+      // Each deletion is queued at once, so that it precedes the tasks of a transfer that begins later.
+      const queue = (journal: string) => enqueue(basename(journal, '.json'), () => discard(program, journal, signal))
+      await Promise.all(findAbandonedJournals(transferringJobs, root).map(queue))
+    },
   }
 }
 
@@ -78,6 +84,17 @@ async function runTask(program: readonly string[], job: string, task: DataTask, 
   const text = `fleet-data has ended without a result: ${output.stderr.trim().slice(-500) || 'it was killed'}`
   const failed: DataTaskResult = { failure: { kind: 'failed', text, hint: 'run the command again' } }
   return tryOrUndefined((): unknown => JSON.parse(output.stdout)) ?? failed
+}
+
+async function discard(program: readonly string[], journal: string, signal: AbortSignal): Promise<void> {
+  // The unit of the job's tasks, so that the deletion never runs beside a task of an earlier or a later fleetd.
+  const unit = `fleet-data-${basename(journal, '.json')}.service`
+  await runCommand(['systemctl', 'stop', '--', unit])
+  signal.throwIfAborted()
+  const options = [`--unit=${unit}`, '--description=Deletion of the files of an ended restore']
+  const { stderr } = await runProgram(options, [...program, 'discard', journal], {}, signal)
+  if (stderr !== '' && existsSync(journal))
+    throw new Error(`cannot delete the files of an ended restore: ${stderr.trim().slice(-500)}`)
 }
 
 /** Runs `fleet-data` as a transient unit, with the task as the first line of its input. */

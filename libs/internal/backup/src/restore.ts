@@ -52,10 +52,11 @@ type Journal = v.InferOutput<typeof journalSchema>
 /** What `check` has found out, so that `install` need not ask again. `paths` are those of the snapshot. */
 export type RestoreNotes = { readonly volumes: KnownVolumes; paths?: readonly string[] | undefined }
 
-const readJournal = (context: DataContext) => v.parse(v.optional(journalSchema), readJson(filesOf(context).journal))
+const readJournalAt = (path: string) => v.parse(v.optional(journalSchema), readJson(path))
+const readJournal = (context: DataContext) => readJournalAt(filesOf(context).journal)
+const writeJournal = (context: DataContext, journal: Journal) => writeJournalAt(filesOf(context).journal, journal)
 
-function writeJournal(context: DataContext, journal: Journal): Journal {
-  const path = filesOf(context).journal
+function writeJournalAt(path: string, journal: Journal): Journal {
   writeJson(path, journal, { fsync: true })
   syncDirectories([dirname(path), dirname(dirname(path))].map((directory) => realpathSync(directory)))
   return journal
@@ -72,20 +73,16 @@ function removeAll(directories: readonly string[]): void {
   for (const directory of directories) removeTree(directory)
 }
 
-/** Deletes what an earlier task has staged, unless its swap has begun: only `install` may finish that. */
-async function discardStaging(context: DataContext): Promise<void> {
-  const journal = readJournal(context)
+/** Deletes the journal at `path` and what it has staged, unless its swap has begun: only `install` may finish that. */
+export function discardJournal(path: string): void {
+  const journal = readJournalAt(path)
   if (journal === undefined || journal.state === 'swapping') return
-  if (journal.state === 'staged') writeJournal(context, { ...journal, state: 'staging' })
+  if (journal.state === 'staged') writeJournalAt(path, { ...journal, state: 'staging' })
   removeAll(journal.directories)
-  rmSync(filesOf(context).journal)
+  rmSync(path)
 }
 
-/** Deletes the staged copy of a restore that was canceled. One that still waits would stage it again. */
-export async function discardAbandonedStaging(context: DataContext): Promise<void> {
-  const journal = readJournal(context)
-  if (journal !== undefined && journal.atMs < context.clock.nowMs() - 86_400_000) await discardStaging(context)
-}
+const discardStaging = (context: DataContext): void => discardJournal(filesOf(context).journal)
 
 /** The data directories to restore, with their volumes created. Throws `place-unsupported`. */
 async function findTargets(context: DataContext, notes: RestoreNotes): Promise<readonly LocalPlace[]> {
@@ -119,7 +116,7 @@ export async function checkRestore(
   stored: StoredSnapshot,
   notes: RestoreNotes,
 ): Promise<Snapshot> {
-  await discardStaging(context)
+  discardStaging(context)
   notes.paths = stored.paths
   const targets = (await findTargets(context, notes)).filter(({ snapshotPath }) => stored.paths.includes(snapshotPath))
   const sizes = await context.repository.measure(
@@ -168,7 +165,7 @@ function createStaging(directory: string): Opened {
 
 /** Restores each data directory into a new directory, and flushes it. After a failure, nothing of that is left. */
 async function restoreBeside(context: DataContext, transfer: string, snapshot: string, notes: RestoreNotes) {
-  await discardStaging(context)
+  discardStaging(context)
   const targets = await findTargets(context, notes)
   const directories = targets.map(stagingDirectoryOf)
   const begun = {
@@ -202,7 +199,7 @@ async function restoreBeside(context: DataContext, transfer: string, snapshot: s
   } catch (error) {
     const moved = findMoved()
     removeAll(held.map(({ opened }) => readlinkSync(opened.pinned)))
-    await discardStaging(context)
+    discardStaging(context)
     throw moved === undefined ? error : replacedError(stagingDirectoryOf(moved.place))
   } finally {
     for (const { opened } of held) opened[Symbol.dispose]()

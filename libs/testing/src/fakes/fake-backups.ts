@@ -221,6 +221,8 @@ export function createFakeBackups(
       while (task.remove.length > 0 && faults.get('remove') === 'hang') await clock.sleep(taskMs, signal)
       return runFakeCopyTask(disk, modifiedAtMs, task)
     },
+    // The fake tasks stage nothing.
+    discardStaging: async () => undefined,
     isPauseWanted: async (job) => wantedPauses.has(job),
     hasPauseBegun: async (job) => begunPauses.has(job),
     async run(_job, task, signal) {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { DataContext, DataPorts, Mount, VolumeStorage } from '@cluster/backup'
-import { createDataJobs, failureOf, runBackup, runTask } from '@cluster/backup'
+import { createDataJobs, discardJournal, failureOf, findAbandonedJournals, runBackup, runTask } from '@cluster/backup'
 import type { Clock } from '@cluster/prelude'
 import type { BackupOrders, BackupSet, DataTask, DataTaskResult } from '@cluster/rollout'
 import { onTestFinished } from 'vitest'
@@ -139,6 +139,10 @@ export function createWorld(changes: Partial<BackupSet> = {}) {
       async backup(orders: Partial<BackupOrders> = {}, more: Partial<DataContext> = {}) {
         await order(orders, more.job)
         return runBackup(context(more))
+      },
+      /** As `jobs.discardStaging`, but in this process. */
+      async discardStaging(transferringJobs: readonly string[]): Promise<void> {
+        for (const journal of findAbandonedJournals(transferringJobs, root)) discardJournal(journal)
       },
       /** The tasks of a restore, up to the first that fails. */
       async restore(id = 'transfer-1', wanted?: string): Promise<DataTaskResult> {

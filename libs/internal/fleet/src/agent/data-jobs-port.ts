@@ -8,6 +8,8 @@ export type DataJobs = {
   readonly readResult: (job: string) => Promise<unknown>
   /** Measures and deletes copies of data. It needs no restic. @returns a `CopyResult` as parsed JSON */
   readonly runCopyTask: (task: CopyTask, signal: AbortSignal) => Promise<unknown>
+  /** Deletes what restores have downloaded for all jobs but these, unless it has begun to replace the data. */
+  readonly discardStaging: (transferringJobs: readonly string[], signal: AbortSignal) => Promise<void>
   /** Whether the service's present run wants to stop the units, or has stopped them. */
   readonly isPauseWanted: (job: string) => Promise<boolean>
   /** Whether that run has begun to stop the units. It says so before it stops the first one. */

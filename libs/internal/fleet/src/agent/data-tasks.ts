@@ -92,9 +92,11 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
   const tracked = new Map<string, Tracked>()
   /** For each set, the time of the restore whose left copy this fleetd has inspected. */
   const inspected = new Map<string, number>()
+  /** The jobs that had a transfer at the last deletion of staged copies; `undefined` before the first deletion. */
+  let sparedJobs: string | undefined
   observed.onChange(({ keys, resync }, { records }) => {
     const matters = resync || keys.some(({ kind }) => kind === 'backup' || kind === 'target')
-    if (matters && records.backup.size + tracked.size > 0) trigger.notify()
+    if (matters && (sparedJobs === undefined || records.backup.size + tracked.size > 0)) trigger.notify()
   })
 
   context.oneOffTasks.onChange(() => tracked.size > 0 && trigger.notify())
@@ -301,6 +303,14 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     )
   }
 
+  /** A task that is killed, or a transfer that ends between two tasks, leaves a download as large as the data. */
+  function discardEndedRestores(view: ClusterView, signal: AbortSignal): void {
+    const jobs = [...view.records.backup].flatMap(([job, { transfer }]) => (isTransferring(transfer) ? job : []))
+    if (sparedJobs === jobs.join()) return
+    sparedJobs = jobs.join()
+    dataJobs?.discardStaging(jobs, signal).catch((error: unknown) => signal.aborted || events.publishFailed(error))
+  }
+
   async function publish(job: string, state: Tracked, report: DataReport, signal: AbortSignal): Promise<void> {
     const key = registry.agent.keys.dataReport(job, here.machine)
     const [text, atMs] = [JSON.stringify(report), clock.monotonicMs()]
@@ -317,6 +327,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     const view = observed.view()
     // No data is not empty data: tasks go on, and services keep their instructions.
     if (view === undefined) return tracked.size === 0 ? idleMs : 1000
+    discardEndedRestores(view, signal)
     if (view.records.backup.size + tracked.size === 0) return idleMs
     const runtimes = await runtimeCache.list()
     let [isPolling, isBackingUp] = [false, false]
