@@ -112,6 +112,12 @@ it('the plan says that a unit leaves its data, which a later unit then finds', a
   expect(['db.service', 'pg.service'].map(world.cluster.runsOn)).toEqual([[2], [1]])
 })
 
+it('the plan says that a unit leaves its last data', async () => {
+  const world = await onSecond({ 'n/db.container': box('Volume=/srv/a:/a') }, 'apply n/')
+  world.files.set('n/db.container', box('Volume=/srv/a:/a:ro'))
+  expect(await run(world, 'apply --no-block n/')).toContain('no longer uses path:/srv/a, which stays on m2')
+})
+
 it('units of one application share their data on one machine, and one move takes them off a forgotten one', async () => {
   const world = await worldWith({ 'shop/web.service': withData('shop'), 'shop/worker.service': withData('shop') })
   await run(world, 'apply shop/')

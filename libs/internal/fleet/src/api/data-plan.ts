@@ -147,17 +147,14 @@ export function createDataPlanner(application: string, plan: Plan, view: Cluster
       instances: group.instances.map((instance) => {
         const { unit, change } = instance
         const [before, now, copy] = [view.units.get(unit), after.units.get(unit), inherited.get(unit)]
-        if (change === 'remove' || now?.settings?.sticky !== true) return instance
+        if (change === 'remove' || ![before, now].some((each) => each?.settings?.sticky)) return instance
         const machine = facts.unusedHomes?.has(unit) ? undefined : view.records.home.get(unit)
         const had = before === undefined ? (view.records.unitData.get(unit)?.current ?? []) : keysOf(before)
         const isPassedOn = (key: string) => [...inherited].some(([heir, { data }]) => heir !== unit && data === key)
         const data = had.filter((key) => !isCovered(key, keysOf(now)) && !isPassedOn(key))
-        return {
-          ...instance,
-          home: homeOf(unit),
-          dataOf: copy?.unit === unit ? undefined : copy?.unit,
-          leaves: machine === undefined || data.length === 0 ? undefined : { data, machine },
-        }
+        const leaves = machine === undefined || data.length === 0 ? undefined : { data, machine }
+        if (now?.settings?.sticky !== true) return { ...instance, leaves }
+        return { ...instance, home: homeOf(unit), dataOf: copy?.unit === unit ? undefined : copy?.unit, leaves }
       }),
     }),
 
