@@ -254,9 +254,7 @@ it('apply and status warn of a changed file that the last start has not taken', 
   expect(await run('status')).not.toContain('forged')
   report({ path: '/shop/app.conf', checksum: 'directory', record })
   world.files.set('shop/app.conf', 'three')
-  expect(await run('apply --yes shop/')).toMatch(
-    /app.conf of shop-web.service is a directory .*\n.*move the directory away/,
-  )
+  expect(await run('apply --yes shop/')).toMatch(/app.conf of shop-web.service is a directory .*\n.*echo directory >> /)
   report()
   await run('restart shop-web')
   expect(await run('status')).not.toContain('and stays')

@@ -12,17 +12,12 @@ const conflictsMax = 8
 export const warnOfFileConflicts = (instances: readonly Instance[]): readonly string[] =>
   instances
     .flatMap(({ unit, machine, fileConflicts = [] }) =>
-      fileConflicts.map(({ path, checksum, record }) =>
+      fileConflicts.map(({ path, checksum, record }) => [
         checksum === 'directory'
-          ? [
-              `Warning: ${path} of ${unit} is a directory with content on ${machine}, and stays in place of the submitted file`,
-              '  to replace it, move the directory away on that machine, and restart the unit',
-            ]
-          : [
-              `Warning: ${path} of ${unit} was changed on ${machine}, and stays in place of the submitted version`,
-              `  to replace it, run this on that machine, and restart the unit: echo ${shellQuoted(checksum)} >> ${shellQuoted(record)}`,
-            ],
-      ),
+          ? `Warning: ${path} of ${unit} is a directory with content on ${machine}, and stays in place of the submitted file`
+          : `Warning: ${path} of ${unit} was changed on ${machine}, and stays in place of the submitted version`,
+        `  to ${checksum === 'directory' ? 'set it aside' : 'replace it'}, run this on that machine, and restart the unit: echo ${shellQuoted(checksum)} >> ${shellQuoted(record)}`,
+      ]),
     )
     .slice(0, conflictsMax)
     .flat()

@@ -76,6 +76,10 @@ directory() {
   [ "$(stat -c '%a %u:%g' .)" != "\${oldmeta:-755 $self}" ] || setmeta .
   save directory
 }
+conflict() {
+  warn "$2 on this machine and stays; to replace it with the submitted version, run on this machine: echo $1 >> $record.earlier; then restart this unit"
+  printf '%s %s %s\\n' "$1" "$record.earlier" "$root\${path#.}" >> "$state/conflicts"
+}
 file() {
   load "$@" || return 0
   sum=$(checksum "$new") found=$(checksum "$name")
@@ -83,19 +87,22 @@ file() {
     [ "$sum" = "$oldsum" ] && [ -z "$ismissing" ] || place "$name"
   elif [ "$sum $mode $owner" = "$oldsum $oldmeta" ]; then :
   elif [ -d "$name" ] && [ ! -L "$name" ]; then
-    if ! rmdir "$name" 2> /dev/null; then
-      warn 'is a directory with content on this machine and stays; to get the submitted file, move the directory away; then restart this unit'
-      printf 'directory %s %s\\n' "$record.earlier" "$root\${path#.}" >> "$state/conflicts"
+    if rmdir "$name" 2> /dev/null; then :
+    elif grep -qsx directory "$record.earlier"; then
+      aside=$(mktemp -d "$name.replaced-XXXXXX"); mv -T "$name" "$aside"
+      warn "was a directory, which is now \${aside#./}"
+    else
+      conflict directory 'is a directory with content'
       return 0
     fi
     place "$name"
+    [ ! -e "$record.earlier" ] || sed -i '/^directory$/d' "$record.earlier"
   elif [ "$found" = "$oldsum" ] || [ "$found" = "$sum" ] || grep -qsxF "$found" "$record.earlier"; then place "$name"
   elif [ "$sum" != "$oldsum" ]; then
-    warn "was changed on this machine and stays; to replace it with the submitted version, run on this machine: echo $found >> $record.earlier; then restart this unit"
-    printf '%s %s %s\\n' "$found" "$record.earlier" "$root\${path#.}" >> "$state/conflicts"
+    conflict "$found" 'was changed'
     return 0
   fi
-  if [ -n "$oldsum" ] && [ "$sum" != "$oldsum" ]; then echo "$oldsum" >> "$record.earlier"; fi
+  case $oldsum in '' | directory | "$sum") ;; *) echo "$oldsum" >> "$record.earlier" ;; esac
   save "$sum"
 }`
 
@@ -120,8 +127,8 @@ export function renderFileWriterService(
 /**
  * The same as a script for `sh -e`, for one of several units that share `place`: it removes no files of the others. Its
  * argument is a file, which gets a line `CHECKSUM RECORD PATH` for each file that has changed on both sides. If CHECKSUM is
- * appended to the file RECORD, the next run replaces PATH. CHECKSUM is `directory` for a directory with content, which no
- * run replaces.
+ * appended to the file RECORD, the next run replaces PATH. CHECKSUM is `directory` for a directory with content. The script
+ * renames that itself: if an operator moved the source of a mount away, the unit would not start without its data.
  */
 export const renderSeedScript = (place: string, found: ReadonlyMap<string, LocalFile>): Uint8Array =>
   renderScript(

@@ -92,14 +92,22 @@ it('keeps a file that changed on both sides, and warns until the command of the 
   expect([ship({ a: '2' }), read('a')]).toEqual([[], '2'])
 })
 
-it('replaces an empty directory by a submitted file, and keeps one with content until it is moved away', () => {
+it('replaces an empty directory by a submitted file, and keeps one with content until the command of the warning is run', () => {
   ship({ a: conf, b: conf })
   write('b/data', 'theirs')
   const files = { a: '1', b: '2' }
-  expect(ship(files)).toEqual([expect.stringMatching(/^b is a directory .* move the directory away/)])
+  const warnings = ship(files)
+  expect(warnings).toEqual([expect.stringMatching(/^b is a directory with content /)])
   expect([read('a'), read('b/data')]).toEqual(['1', 'theirs'])
-  fs.renameSync(`${place}/b`, `${place}/c`)
-  expect([ship(files), read('b')]).toEqual([[], '2'])
+  execFileSync('/bin/sh', ['-c', /run on this machine: ([^;]*)/.exec(warnings.join())?.[1] ?? ''])
+  const [, aside] = /^b was a directory, which is now (.*)/.exec(ship(files).join()) ?? []
+  expect([read('b'), read(`${aside}/data`)]).toEqual(['2', 'theirs'])
+  // The command counts once, and an earlier submission of a directory does not stand for it.
+  for (const name of ['a', 'b']) {
+    fs.rmSync(`${place}/${name}`)
+    fs.mkdirSync(`${place}/${name}/new`, { recursive: true })
+  }
+  expect(ship({ a: '3', b: '3' })).toEqual(Array(2).fill(expect.stringContaining('is a directory with content')))
 })
 
 it('updates a file that a restore has set back to an earlier submission', () => {
