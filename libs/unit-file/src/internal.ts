@@ -173,7 +173,7 @@ export { findNamedExceptions, type IgnoreVerdict, parseDockerignore } from './qu
 export type { ClusterUnits } from './quadlet/existing-units.ts'
 export { applicationKey, checkRecreation, findResourceUsers } from './quadlet/existing-units.ts'
 export type { LocalFile } from './quadlet/files-unit.ts'
-export { fileWriterWarnings, renderSeedScript } from './quadlet/files-unit.ts'
+export { fileWriterWarnings, parseFileRecord, recordsDirectoryOf, renderSeedScript } from './quadlet/files-unit.ts'
 export {
   createdResourceName,
   type FolderUnit,

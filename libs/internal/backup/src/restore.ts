@@ -16,6 +16,7 @@ import type { DataTaskResult, Snapshot } from '@cluster/rollout'
 import * as v from 'valibot'
 import { DataFailureError, noSpace } from './failure.ts'
 import { filesOf, readJson, writeJson } from './job-files.ts'
+import { findMountRecords, installMountRecords, mountRecordsSchema } from './mount-records.ts'
 import {
   createVolume,
   excludeHint,
@@ -42,6 +43,8 @@ const journalSchema = v.object({
   /** The staging directories. They are the only directories that this program ever deletes. */
   directories: names,
   steps: v.array(swapStepSchema),
+  /** The records to replace after the steps, each with the staging directory of its mount. */
+  records: v.optional(v.array(v.object({ of: mountRecordsSchema, staging: v.string() }))),
   setAside: names,
   skipped: names,
   stripped: v.optional(names, []),
@@ -223,11 +226,11 @@ async function fetchSnapshot(context: DataContext, snapshot: string, held: reado
     while (isRestoring && !signal.aborted)
       await Promise.all([context.host.flush(directories, signal), context.clock.sleep(50, signal)])
   })().catch(abortAll)
-  await Promise.all(
-    held.map(({ place, opened }) =>
-      context.repository.restore({ ...context, signal }, snapshot, place.snapshotPath, opened.pinned).catch(abortAll),
-    ),
-  )
+  const restore = async ({ place, opened }: Staging): Promise<void> => {
+    for (const each of [place, findMountRecords(context.host.root, place)])
+      if (each) await context.repository.restore({ ...context, signal }, snapshot, each.snapshotPath, opened.pinned)
+  }
+  await Promise.all(held.map((each) => restore(each).catch(abortAll)))
   isRestoring = false
   await flushing
   signal.throwIfAborted()
@@ -272,7 +275,12 @@ export async function installSnapshot(
   const plans = restored.map((place) => planSwap(place, stagedCopyOf(place)))
   const setAside = [...((wasSwapping && earlier?.setAside) || []), ...plans.flatMap((plan) => plan.setAside)]
   const steps = plans.flatMap((plan) => plan.steps)
-  return resultOf(await swap(context, writeJournal(context, { ...journal, state: 'swapping', steps, setAside })))
+  const records = restored.flatMap((place) => {
+    const of = findMountRecords(context.host.root, place)
+    return of === undefined ? [] : { of, staging: stagingDirectoryOf(place) }
+  })
+  const swapping = writeJournal(context, { ...journal, state: 'swapping', steps, records, setAside })
+  return resultOf(await swap(context, swapping))
 }
 
 const resultOf = ({ setAside, skipped, stripped }: Journal) => ({
@@ -304,6 +312,10 @@ async function swap(context: DataContext, journal: Journal): Promise<Journal> {
   syncDirectories(
     journal.steps.flatMap((step) => (step.kind === 'own' ? step.path : [dirname(step.to), dirname(step.from)])),
   )
+  for (const { of, staging } of journal.records ?? []) {
+    installMountRecords(of, staging)
+    await context.host.flush([of.path], context.signal)
+  }
   const installed = writeJournal(context, { ...journal, state: 'installed', steps: [] })
   removeAll(journal.directories)
   return installed

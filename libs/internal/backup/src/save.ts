@@ -6,6 +6,7 @@ import { dataName } from '@cluster/unit-file/internal'
 import { runOrThrow } from './adapters/command.ts'
 import { DataFailureError, resticCommand } from './failure.ts'
 import { refuseLinksOut } from './links.ts'
+import { findMountRecords, otherFilePatterns } from './mount-records.ts'
 import { readOwnerTags } from './owners.ts'
 import { excludeHint, findPlaces, hasFiles, type KnownVolumes, type LocalPlace } from './places.ts'
 import type { DataContext, PauseLimit } from './ports.ts'
@@ -71,7 +72,7 @@ export async function choosePlaces(context: DataContext, notes: SaveNotes, fille
   return { places: present, skipped }
 }
 
-const pathsOf = (places: readonly LocalPlace[]): readonly string[] => places.map(({ path }) => path)
+const pathsOf = (places: readonly Pick<LocalPlace, 'path'>[]): readonly string[] => places.map(({ path }) => path)
 
 /** Takes the snapshot that shortens the final pass. Its time is from before the flush, as `markChanged` needs it. */
 export async function savePartial(context: DataContext, places: readonly LocalPlace[], parent: string | undefined) {
@@ -108,30 +109,40 @@ type Pass = { readonly pause?: PauseLimit; readonly kind: PassKind; readonly par
 export async function savePass(context: DataContext, places: readonly LocalPlace[], pass: Pass): Promise<Snapshot> {
   const { set, clock } = context
   const { kind, parent, pause } = pass
+  const found = places.flatMap((place) => findMountRecords(context.host.root, place) ?? [])
+  const records = [...new Map(found.map((each) => [each.path, each])).values()].filter(({ path }) => inspect(path))
+  const all: readonly Pick<LocalPlace, 'path' | 'snapshotPath' | 'mounts'>[] = [
+    ...places,
+    ...records.map(({ path, snapshotPath }) => ({ path, snapshotPath, mounts: [] })),
+  ]
   const sourcesOf = (pinned: readonly string[]) =>
     places.length > 0
-      ? places.map(({ path, snapshotPath, mounts }, index) => ({
+      ? all.map(({ path, snapshotPath, mounts }, index) => ({
           from: pinned[index] ?? '',
           to: snapshotPath,
           mounts: mounts.map((at) => at.slice(path.length + 1)),
         }))
       : set.places.map(({ place }) => ({ to: absentPathOf(place) }))
-  const excludes = places.flatMap(({ snapshotPath, excludes }) =>
-    [...excludes.map(literalPattern), ...restoreEntryPatterns].map((each) => `${literalPattern(snapshotPath)}/${each}`),
-  )
+  const below = (top: string, patterns: readonly string[]) => patterns.map((each) => `${literalPattern(top)}/${each}`)
+  const excludes = [
+    ...places.flatMap(({ snapshotPath, excludes }) =>
+      below(snapshotPath, [...excludes.map(literalPattern), ...restoreEntryPatterns]),
+    ),
+    ...records.flatMap(({ snapshotPath }) => below(snapshotPath, otherFilePatterns)),
+  ]
   const tags = [
     ...tagsOf(set, kind, context.currentOrders?.().confirmedAtMs),
     ...(await readOwnerTags(context, places)),
   ]
   const atMs = Math.floor(clock.nowMs())
-  const saved = await withOpened(pathsOf(places), openPlace, (pinned) =>
+  const saved = await withOpened(pathsOf(all), openPlace, (pinned) =>
     context.repository.save(context, { sources: sourcesOf(pinned), excludes, tags, parent, pause }),
   )
   if (saved === undefined) throw pauseLimit(context)
   const { id, bytes } = saved
   if (saved.unread !== undefined && kind !== 'partial') {
     const unread = saved.unread.paths.map((item) => {
-      const place = places.find(({ snapshotPath }) => isPathWithin(item, snapshotPath))
+      const place = all.find(({ snapshotPath }) => isPathWithin(item, snapshotPath))
       return place === undefined ? item : join(place.path, item.slice(place.snapshotPath.length))
     })
     // A running unit may delete a file between restic's listing and its read.

@@ -21,8 +21,9 @@ const warningPrefix = 'warning: '
 
 /**
  * The shell functions. `$state` holds a record of each path: the checksum, mode and owner that were last submitted.
- * Comparing the record with the new submission and with the disk tells which side has changed. `RECORD.earlier` lists the
- * checksums of earlier submissions, because a restore of the data brings such a version back.
+ * Comparing the record with the new submission and with the disk tells which side has changed. Backups and moves carry
+ * the records with the data. `RECORD.earlier` lists the checksums of versions that may be replaced: those of earlier
+ * submissions, which a copy without records brings back, and those that an operator has added.
  *
  * The script runs as root in directories that containers can write, so it follows no symbolic link there: `enter`
  * verifies the working directory, and files are prepared in `$state` and then renamed. The container engine does
@@ -159,7 +160,7 @@ function renderScript(
   const script = [
     functions,
     `inscope() { case $path in ${["''", ...patterns].join('|')}) ;; *) return 1 ;; esac; }`,
-    `umask 022; self=$(id -u):$(id -g); state=${quoted(`${place}.state`)}; new=$state/new; ismissing=`,
+    `umask 022; self=$(id -u):$(id -g); state=${quoted(recordsDirectoryOf(place))}; new=$state/new; ismissing=`,
     'mkdir -p "$state"; chmod 700 "$state"; exec 9> "$state/lock"; flock 9; rm -f "$new"; : > "$state/conflicts"',
     `[ -d ${quoted(place)} ] || rm -f "$state"/*.record`,
     `mkdir -p ${quoted(place)}; cd -P ${quoted(place)}; root=$PWD; echo "${firstLogLine}$root"`,
@@ -181,6 +182,20 @@ export const fileWriterWarnings = (log: readonly string[]): readonly string[] =>
   log
     .slice(log.findLastIndex((line) => line.startsWith(firstLogLine)) + 1)
     .flatMap((line) => (line.startsWith(warningPrefix) ? [line.slice(warningPrefix.length)] : []))
+
+/** The directory with the script's records of the files in `place`. Only root can enter it. */
+export const recordsDirectoryOf = (place: string): string => `${place}.state`
+
+/**
+ * The path, relative to its `place`, that a file of `recordsDirectoryOf` describes, and the checksum that was last
+ * submitted for it. `undefined` unless the script could have written this text under this name.
+ */
+export function parseFileRecord(name: string, text: string) {
+  const [, checksum, written] = /^(?:([\da-f]{64})|directory) [0-7]{1,4} \d+:\d+\n(\.|\.\/[^\0]+)$/.exec(text) ?? []
+  if (written === undefined || /\/\.{0,2}(?:\/|$)/.test(written)) return undefined
+  const path = written.replace(/^\.\//, '')
+  return name === `${recordNameOf(path)}.record` ? { path, checksum } : undefined
+}
 
 /** A hash, because a path may be too long for a file name. */
 const recordNameOf = (path: string): string => hashRenderedUnit(new TextEncoder().encode(path))
