@@ -190,7 +190,7 @@ function notesOf(
       `backed up (${backup.schedule}), with any units that are tied to it; the units ${backup.mode === 'stop' ? 'pause for a moment each time' : 'keep running'}`,
     backup?.excluded && `the backup leaves out ${backup.excluded.join(', ')}`,
     rollback === 'kept' &&
-      'not rolled back: it has data, or it uses the same build as a unit with data (see --downgrade)',
+      'not rolled back: it has data, or it uses the same build or mount as a unit with data (see --downgrade)',
     rollback === 'downgraded' && 'DOWNGRADE: the earlier version starts on data that the later version has written',
     predecessors.length > 0 && `uses the data of ${joinTruncated(predecessors, 4)}${order}`,
     unused !== '' && `no longer uses ${unused}, which stays on ${unusedOn}; nothing is copied`,

@@ -39,7 +39,7 @@ export function renderKeptGroups({ name, state, newest, good = 0, kept = [], dow
   if (withData.length === 0) return lines
   return [
     ...lines,
-    `${joinTruncated(withData, 10)}: a rollback keeps the version of a unit with data, and of the units that use the same build, unless you ask for a downgrade`,
+    `${joinTruncated(withData, 10)}: a rollback keeps the version of a unit with data, and of the units that use the same build or mount, unless you ask for a downgrade`,
     `if the version of revision ${to} can read that data: ${downgradeCommand(name, to, withData)}`,
   ]
 }

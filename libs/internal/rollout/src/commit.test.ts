@@ -362,6 +362,22 @@ describe('a rollback of units with data', () => {
     })
   })
 
+  it('takes the users of a writable mount back together, if its files have changed', () => {
+    const users = (version: number, files: number, ...fleet: string[]) => [
+      withData('cron.service', version, `X-Seed=site ${files}`),
+      withData('php.service', version, `X-Seed=site ${files}`, ...fleet),
+      web(version),
+    ]
+    const { back } = deployed(users(1, 1), users(2, 2))
+    const both = ['php.service', 'cron.service']
+    expect(back('php.service')).toMatchObject({ error: { kind: 'needs-downgrade', downgrade: both } })
+    expect(back(...both)).toMatchObject({ value: { revision: content(...users(1, 1)) } })
+    expect(deployed(users(1, 1), users(2, 2, 'AutoRollback=yes')).back()).toMatchObject({
+      value: { cause: { kept: ['cron.service', 'php.service'] } },
+    })
+    expect(deployed(users(1, 1), users(2, 1)).back('php.service')).toMatchObject({ ok: true })
+  })
+
   it('keeps the backup that a kept unit has, and brings back none that it lacks', () => {
     const backup = group('fleet-backup-db.service', textOf('backup'), { source: 'db.service' })
     const back = (...revisions: RevisionGroup[][]) => deployed(...revisions).rollback(1).revision

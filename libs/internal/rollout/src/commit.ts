@@ -11,11 +11,12 @@ import type { RevisionCause } from './facts/cause.ts'
 import type { Refusal } from './facts/refusal.ts'
 import {
   findDataTakeovers,
+  findSplitMounts,
   keptAfterFailure,
   keptForData,
   type UnitTexts,
   withKeptGroups,
-  withUsersOfKeptBuilds,
+  withUsersOfKept,
 } from './kept-groups.ts'
 import { homeUnitOf } from './renames.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
@@ -140,7 +141,12 @@ export function proposeRollback(
   }
   const ahead = keptForData(stored, units, target)
   const withData = ahead.filter(({ group }) => !isNamed(group.name))
-  const staying = withUsersOfKeptBuilds(stored, units, target, withData, isNamed)
+  const staying = withUsersOfKept(stored, units, target, withData, isNamed)
+  const splits = findSplitMounts(target, staying).filter(({ group }) => isNamed(group))
+  if (splits.length > 0) {
+    const writers = new Set(splits.map(({ writer }) => writer))
+    return err({ ...needsDowngrade, downgrade: [...downgrade, ...writers], takeovers: splits, kept: [] })
+  }
   const old = withKeptGroups(target, staying)
   const kept = staying.map(({ group }) => group.name)
   const downgraded = [...ahead.map(({ group }) => group.name).filter(isNamed), ...takeovers.map(({ group }) => group)]

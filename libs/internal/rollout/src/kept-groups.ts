@@ -20,6 +20,7 @@ import { dataKeysOf } from './renames.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
 import { groupInstances, instanceName } from './revision-instances.ts'
 import { withoutSecretBinding } from './secret-binding.ts'
+import { seedDifferently, seedKey } from './seeded-mounts.ts'
 import { groupOf } from './steps.ts'
 
 type Options = readonly UnitOption[]
@@ -60,27 +61,39 @@ export const keptForData = (stored: StoredApplication, units: UnitTexts, base: R
   findKeptGroups(stored, units, base, (has, old) => old !== undefined && isDowngrade(has, old))
 
 /**
- * `kept`, and the other users of the builds that stay with them: no unit would build the image that `base` gives to those.
+ * `kept`, and the other users of the builds and the writable mounts that stay with them. No unit would build the image that
+ * `base` gives to those users, and they would write the files of `base` into the mount.
  *
  * @param isForced whether the operator takes a group back anyway
  */
-export function withUsersOfKeptBuilds(
+export function withUsersOfKept(
   stored: StoredApplication,
   units: UnitTexts,
   base: Revision,
   kept: readonly KeptGroup[],
   isForced: (group: string) => boolean,
 ): readonly KeptGroup[] {
-  const buildsOf = (options: Options) => options.flatMap(({ name, value }) => (name === 'X-Build' ? value : []))
-  const builds = new Set(kept.flatMap(({ group }) => buildsOf(optionsOf(group))))
-  if (builds.size === 0) return kept
+  const tiesOf = (options: Options) =>
+    options.flatMap(({ name, value }) => (name === 'X-Build' || name === seedKey ? value : []))
+  const ties = new Set(kept.flatMap(({ group }) => tiesOf(optionsOf(group))))
+  if (ties.size === 0) return kept
   const stays = (has: Options, old: Options | undefined): boolean =>
-    old !== undefined && buildsOf(has).some((hash) => builds.has(hash) && !buildsOf(old).includes(hash))
+    old !== undefined && tiesOf(has).some((hash) => ties.has(hash) && !tiesOf(old).includes(hash))
   const users = findKeptGroups(stored, units, base, stays).filter(
     ({ group: { name } }) => !isForced(name) && kept.every(({ group }) => group.name !== name),
   )
-  return users.length === 0 ? kept : withUsersOfKeptBuilds(stored, units, base, [...kept, ...users], isForced)
+  return users.length === 0 ? kept : withUsersOfKept(stored, units, base, [...kept, ...users], isForced)
 }
+
+/** The groups of `base` that would write other files into a mount than a kept group, the `writer`, does. */
+export const findSplitMounts = (base: Revision, kept: readonly KeptGroup[]) =>
+  base.groups
+    .filter(({ name }) => kept.every(({ group }) => group.name !== name))
+    .flatMap((group) =>
+      kept.flatMap(({ group: writer }) =>
+        seedDifferently(optionsOf(group), optionsOf(writer)) ? { group: group.name, writer: writer.name } : [],
+      ),
+    )
 
 /**
  * The groups that revision `to` would start on data that a later revision has given to another program. They cannot be

@@ -321,6 +321,20 @@ describe('a failed update', () => {
     expect([cluster.apply(db('bad'), site('v1')), cluster.application().state]).toEqual([['start db bad'], 'halted'])
   })
 
+  it.each([
+    ['halts if a unit that stays has other files for a shared mount', 'new', 'halted'],
+    ['goes back if the files of a shared mount are the same', 'old', 'rolled-back'],
+  ])('%s', (_, files, state) => {
+    const users = (version: string, seed: string) => [
+      group('cron', version === 'bad' ? 'v2' : version, 'AutoRollback=no', `[Unit]\nX-Seed=site ${seed}`),
+      web(version, 'StartAfter=cron.service', `[Unit]\nX-Seed=site ${seed}`),
+    ]
+    const cluster = clusterWith(...users('v1', 'old'))
+    cluster.apply(...users('bad', files))
+    cluster.pass(200)
+    expect(cluster.application().state).toBe(state)
+  })
+
   it('does not give the good text to an instance with data that returns after a scale', () => {
     const db = (version: string) => group('db@', version, 'AutoRollback=no', 'Sticky=yes')
     const cluster = clusterWith(db('v1'), web('v1', 'StartAfter=db@.service'))

@@ -708,6 +708,21 @@ describe('files', () => {
       ]))
   })
 
+  it('notes the same files for each user of a writable mount, and others after an edit', () => {
+    const seedsOf = (index: string) => {
+      const built = build({
+        'php.container': container('Volume=./site:/site\nUser=1000'),
+        'web.container': container('Volume=./site:/www:ro\nEnvironmentFile=web.env'),
+        'site/index': index,
+        'web.env': 'A=1',
+      })
+      return ['php.service', 'web.service'].map((name) => /^X-Seed=(\w+) (\w+)$/m.exec(textOf(built, name))?.slice(1))
+    }
+    const [[php, web], [edited]] = [seedsOf('1'), seedsOf('2')]
+    expect([web, edited?.[0]]).toEqual([php, php?.[0]])
+    expect(edited?.[1]).not.toBe(php?.[1])
+  })
+
   it('ships the read-only paths of a container, and keeps its writable ones in one place', () => {
     const built = build({
       'app/web.container': container('Volume=./my pages:/www:ro\nEnvironmentFile=../web.env\nVolume=./data:/data'),

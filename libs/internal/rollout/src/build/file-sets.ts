@@ -21,13 +21,14 @@ import {
   shippedOwner,
 } from '@cluster/unit-file/internal'
 import { type FileEntry, fileSetDirectory, revisionLimits } from '../revision.ts'
+import { seedKey } from '../seeded-mounts.ts'
 import { groupOf } from '../steps.ts'
 import { findProgramNeeds, findShippedPrograms, type KnownMachine, withArchitecture } from './architecture.ts'
 import { type BlobCollector, isLargeSource, readContent, readShareable } from './blob-collector.ts'
 import { type ExclusionRule, readBuildExclusions } from './build-context.ts'
 import { warnOfDockerResolver } from './docker-resolver.ts'
 import { type Draft, withFirstCommands, withLines } from './draft.ts'
-import { encodeFileSet } from './encoding.ts'
+import { encodeFileSet, sha256Hex } from './encoding.ts'
 import { type AttachedImages, attachImages } from './images.ts'
 import { errorAt, type LineFinder, type SourceLine, type SourceProblem, warningAt } from './problem.ts'
 import { checkEnvironmentFile } from './secrets.ts'
@@ -156,7 +157,22 @@ function withFileSet(draft: Draft, data: readonly string[], context: UnitContext
   // The agent reports the conflicts in this file: see `createFileSetDirectory` in @cluster/fs.
   const conflicts = `${fileSetsDirectory}/.${fileSet}.conflicts`
   const seeding = seeds.length === 0 ? [] : [`/bin/sh -e ${directory}/${seedScriptPath} ${conflicts}`]
-  return withLines(withFirstCommands({ ...draft, options }, seeding), 'X-Fleet', [`FileSet=${fileSet}`])
+  const mounts = relative.filter(isData).flatMap(context.expand)
+  const seeded = withLines(
+    { ...draft, options },
+    'Unit',
+    mounts.map((mount) => seedLineOf(mount, seeds)),
+  )
+  return withLines(withFirstCommands(seeded, seeding), 'X-Fleet', [`FileSet=${fileSet}`])
+}
+
+/** Owners and modes are left out, because they depend on the unit's `User=`. */
+function seedLineOf(mount: string, seeds: readonly (readonly [string, LocalFile])[]): string {
+  const files = seeds.flatMap(([path, file]) =>
+    file.kind === 'file' && (mount === '.' || isPathWithin(path, mount)) ? [[path, sha256Hex(file.bytes)]] : [],
+  )
+  const hashOf = (value: unknown): string => sha256Hex(new TextEncoder().encode(JSON.stringify(value))).slice(0, 16)
+  return `${seedKey}=${hashOf(mount)} ${hashOf(files)}`
 }
 
 /** Under Compose, a read-only mount of a directory inside a writable mount shows what the other container writes. */

@@ -104,7 +104,7 @@ export function describeRefusal(refusal: Refusal): RefusalText {
         text:
           starts.length > 0
             ? `revision ${revision} would start ${starts.join(', and ')}`
-            : `revision ${revision} differs only in units with data, or with the same build: ${kept.join(', ')}`,
+            : `revision ${revision} differs only in units with data, or with the same build or mount: ${kept.join(', ')}`,
         hint: `if the earlier version can read the data: ${downgradeCommand(application, revision, downgrade)}`,
       }
     }

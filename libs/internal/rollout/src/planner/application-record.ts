@@ -1,6 +1,7 @@
 /** The record of an application when its update begins, fails or ends. */
 import { type Application, type UpdateFailure, withLastRecord } from '../application.ts'
 import { createPredecessorFinder } from '../renames.ts'
+import { seedDifferently } from '../seeded-mounts.ts'
 import { groupOf } from '../steps.ts'
 import { type ApplicationContext, droppedGroups, mayRollBack } from './application-context.ts'
 import type { GroupProgress } from './group-progress.ts'
@@ -35,13 +36,14 @@ export function beginUpdate(
 }
 
 /** Begins the rollback of an update that has failed, or halts the update. */
-export function failUpdate(context: ApplicationContext, failure: UpdateFailure): Application {
+export function failUpdate(round: Round, context: ApplicationContext, failure: UpdateFailure): Application {
   const { application, contents } = context
   const { last, rollbackTarget } = contents
   if (application.state === 'rolling-back') {
     return { ...withLastRecord(application, { outcome: 'halted' }), state: 'halted', rollbackFailure: failure }
   }
-  if (rollbackTarget === undefined || !mayRollBack(context, groupOf(failure.unit)) || wouldRunTwice(context)) {
+  const isUnsafe = wouldRunTwice(context) || wouldSplitMount(round, context)
+  if (rollbackTarget === undefined || !mayRollBack(context, groupOf(failure.unit)) || isUnsafe) {
     return { ...withLastRecord(application, { outcome: 'halted', failure }), state: 'halted' }
   }
   // The failed revision may have changed the target states of these groups, or begun to remove them.
@@ -64,6 +66,18 @@ function wouldRunTwice(context: ApplicationContext): boolean {
     const before = good?.groups.get(groupOf(unit.name))?.instances.get(unit.name)
     return predecessorsOf(unit, before && { name: unit.name, ...before }).length > 0
   })
+}
+
+/** Whether a unit that goes back would write other files into a mount than a unit that stays. */
+function wouldSplitMount({ cluster }: Round, context: ApplicationContext): boolean {
+  const { last, good } = context.contents
+  const staying = [...last.groups.values()]
+    .filter(({ name }) => !mayRollBack(context, name))
+    .flatMap(({ instances }) => [...instances.keys()].flatMap((name) => cluster.unit(name) ?? []))
+  return [...(good?.groups.values() ?? [])]
+    .filter(({ name }) => mayRollBack(context, name))
+    .flatMap(({ instances }) => [...new Set(Array.from(instances.values(), ({ options }) => options))])
+    .some((options) => staying.some((unit) => seedDifferently(options, unit.options)))
 }
 
 /** Ends an update or a rollback whose groups are all through. */

@@ -110,7 +110,7 @@ function claim(
   groups: readonly GroupProgress[],
   [taken]: readonly UpdateFailure[],
 ): readonly Write[] {
-  if (taken !== undefined && context.isRolling) return changeRecord(context, failUpdate(context, taken))
+  if (taken !== undefined && context.isRolling) return changeRecord(context, failUpdate(round, context, taken))
   if (context.application.unitsToStart === undefined) return changeRecord(context, beginUpdate(round, context, groups))
   return groups.flatMap((group) => claimUnits(round, context.name, group))
 }
@@ -121,7 +121,7 @@ function judge(round: Round, context: ApplicationContext, groups: readonly Group
   const seen = groups.flatMap(({ crashes }) => crashes)
   const counted = addCrashes(application, seen)
   const failure = [...groups, counted].find((each) => each?.failure !== undefined)?.failure
-  if (failure !== undefined) return only(changeRecord(context, failUpdate(context, failure)))
+  if (failure !== undefined) return only(changeRecord(context, failUpdate(round, context, failure)))
   if (counted !== undefined) return only(changeRecord(context, counted.application))
   const { after, wakeAtMs } =
     application.state === 'halted' ? planResumption(round, context, groups) : planProbation(round, application, groups)
