@@ -2,12 +2,12 @@
  * Checks a restored copy before it replaces the data. Anyone with the repository's password can forge a
  * snapshot, so the copy must give no right on this machine that its units lack here. See docs/reference/security.md.
  */
-import { lchownSync, readlinkSync, unlinkSync } from 'node:fs'
+import { lchownSync, readdirSync, readlinkSync, unlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { isPathWithin } from '@cluster/prelude'
 import { DataFailureError } from './failure.ts'
 import type { LocalPlace } from './places.ts'
-import { inspect, isRoots, walk, withEntry } from './safe-path.ts'
+import { ifPresent, inspect, isRoots, openDirectory, walk, withEntry } from './safe-path.ts'
 import { snapshotRoot } from './snapshots.ts'
 
 /** The owner `nobody`. Only `resolveLinks` cares about the owner of a link. */
@@ -29,7 +29,8 @@ export function secureCopy(place: CheckedPlace, copy: string): readonly string[]
   if (inspect(copy) === undefined)
     throw forged(`the snapshot has no files of ${place.name}, although the snapshot lists that path`)
   refuseWrongType(place, copy)
-  for (const relative of place.followed) refuseNewExit(place, copy, relative)
+  for (const pattern of place.followed)
+    for (const relative of expandWildcards(place, copy, pattern)) refuseNewExit(place, copy, relative)
   const stripped: string[] = []
   for (const { relative, pinned, status } of walk(copy)) {
     const path = join(place.path, relative)
@@ -69,12 +70,41 @@ function refuseWrongType({ name, snapshotPath, isMountPoint }: CheckedPlace, cop
 }
 
 /**
+ * The paths of the copy that a followed path may name: systemd expands wildcards in `EnvironmentFile=`, and so does a
+ * shell. The result may have more paths than glob(3) finds. It lacks regular files, which lead nowhere.
+ */
+function expandWildcards(place: CheckedPlace, copy: string, pattern: string): readonly string[] {
+  const matchesIn = (parent: string, name: string): readonly string[] => {
+    const pieces = name.replace(/[[\\].*/s, '*').split(/[*?]/)
+    if (pieces.length === 1) return [name]
+    const { inner } = follow(place, copy, parent)
+    // The parent leaves the copy already, which `refuseNewExit` judges.
+    if (inner === undefined) return [name]
+    using directory = ifPresent(() => openDirectory(join(copy, inner)))
+    const entries = directory === undefined ? [] : readdirSync(directory.pinned, { withFileTypes: true })
+    const [start = '', end = ''] = [pieces[0], pieces.at(-1)]
+    const matches = entries
+      .flatMap((entry) => (entry.isFile() ? [] : entry.name))
+      .filter((each) => each.startsWith(start) && each.endsWith(end))
+    if (matches.some((each) => each.includes('\ufffd')))
+      throw forged(
+        `in the snapshot, a name that is not UTF-8 matches ${join(place.path, pattern)}, and cannot be checked`,
+      )
+    return matches
+  }
+  let paths = ['.']
+  for (const name of pattern.split('/'))
+    paths = paths.flatMap((parent) => matchesIn(parent, name).map((match) => join(parent, match)))
+  return paths
+}
+
+/**
  * Refuses a link that takes a path which root follows out of the data directory, unless the data directory has that
  * very link now.
  */
 function refuseNewExit(place: CheckedPlace, copy: string, relative: string): void {
-  const exit = findExit(place, copy, relative)
-  if (exit === undefined || JSON.stringify(exit) === JSON.stringify(findExit(place, place.path, relative))) return
+  const { exit } = follow(place, copy, relative)
+  if (exit === undefined || JSON.stringify(exit) === JSON.stringify(follow(place, place.path, relative).exit)) return
   const link = join(place.path, exit.link)
   throw forged(
     `in the snapshot, ${link} is a link to ${exit.target.slice(0, 200)}, and root would follow it when the units start`,
@@ -82,8 +112,14 @@ function refuseNewExit(place: CheckedPlace, copy: string, relative: string): voi
   )
 }
 
-/** The link by which a path leaves the tree at `top`, with the rest of the path; `undefined` if it stays inside. */
-function findExit(place: CheckedPlace, top: string, relative: string) {
+/** Where a path leads: to `inner`, a path without links, or out of the tree by a link, with the rest of the path. */
+type Destination = {
+  readonly inner?: string
+  readonly exit?: { readonly link: string; readonly target: string; readonly rest: readonly string[] }
+}
+
+/** Resolves a path in the tree at `top`. */
+function follow(place: CheckedPlace, top: string, relative: string): Destination {
   let names = relative.split('/')
   for (let count = 1, hops = 0; count <= names.length; count++) {
     const [link, rest] = [names.slice(0, count).join('/'), names.slice(count)]
@@ -92,11 +128,11 @@ function findExit(place: CheckedPlace, top: string, relative: string) {
     const inner = innerTarget(place, link, target)
     // The swap keeps what the machine has in an excluded path, so the copy does not show where that leads.
     if (inner === undefined || ++hops > 40 || place.excludes.some((each) => isPathWithin(join(inner, ...rest), each)))
-      return { link, target, rest }
+      return { exit: { link, target, rest } }
     names = join(inner, ...rest).split('/')
     count = 0
   }
-  return undefined
+  return { inner: names.join('/') }
 }
 
 /** Where a link leads, relative to its data directory; `undefined` unless that is certain to be inside it. */

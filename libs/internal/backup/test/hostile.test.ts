@@ -141,6 +141,26 @@ describe('a forged snapshot', () => {
       expect(result).toMatchObject(refusal('root would follow it when the units start'))
   })
 
+  it.each([
+    ['conf/*.env', { 'conf/a.env': link('/etc/shadow') }],
+    ['conf/a?env', { 'conf/a.env': link('/etc/shadow') }],
+    ['conf/[a-z].env', { 'conf/a.env': link('/etc/shadow') }],
+    ['conf/\\a.env', { 'conf/a.env': link('/etc/shadow') }],
+    ['*/env', { 'conf/env': link('/etc/shadow') }],
+    ['conf/*.env', { conf: link('/etc') }],
+    ['conf/*.env', { conf: link('real'), 'real/a.env': link('/etc/shadow') }],
+    ['conf/*.env', { 'conf/\ufffd.env': link('rows') }],
+  ] as const)('is refused if the wildcard in %s may lead root out of the place: %j', async (pattern, nodes) => {
+    const { other } = await forge(nodes, { followed: [pattern] })
+    expect(await other.restore()).toMatchObject(refusal('in the snapshot, '))
+  })
+
+  it('keeps the links that a wildcard does not match, or that stay inside', async () => {
+    const nodes = { python: link('/usr/bin/python3'), 'a.env': link('rows') }
+    const { other } = await forge(nodes, { followed: ['*.env', 'absent/*'] })
+    expect(await other.restore()).not.toHaveProperty('failure')
+  })
+
   it('may have such a link once the administrator has made it on this machine', async () => {
     const { other } = await forge({ conf: link('/mnt/conf') }, { followed: ['conf'] })
     other.write({ '/var/lib/db/': '' })

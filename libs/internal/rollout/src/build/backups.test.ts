@@ -74,6 +74,7 @@ it.each([
   ['StateDirectory=shop/wal', ['wal']],
   ['BindReadOnlyPaths=-%S/shop/conf:/conf', ['conf']],
   ['EnvironmentFile=-/var/lib/private/shop/./a/env', ['a/env']],
+  ['EnvironmentFile=-/var/lib/s*/conf/*.env\nEnvironmentFile=/var/lib/x*/env', ['conf/*.env']],
   ['LoadCredential=key:/var/lib/shop/key\nStandardOutput=append:/var/lib/shop/log', ['key', 'log']],
   ['Environment=D=/var/lib/shop\nExecStartPre=+/bin/chown app ${D}/db', ['db']],
   ['ExecStartPre=/usr/bin/podman run -v /var/lib/shop/www:/var/lib/shop/inside:ro busybox', ['www']],

@@ -7,6 +7,7 @@ import {
   dataName,
   describeUnit,
   findKeysFollowedByRoot,
+  matchGlob,
   parseFleetName,
   readBackupSettings,
   unnamedDataName,
@@ -31,7 +32,7 @@ const backedUpPlaceSchema = v.object({
   place: placeSchema,
   /** The paths inside it that `BackupExclude=` leaves out, relative to it. */
   excludes: names,
-  /** The paths inside it that root resolves for the units, such as the source of another mount, relative to it. */
+  /** The paths inside it that root resolves for the units, such as the source of another mount, relative to it. They may have wildcards. */
   followed: v.optional(names),
   /** Only units that have yet to run may use it, such as the service of a timer. So it may be missing until it has had files. */
   isOptional: v.optional(v.literal(true)),
@@ -118,7 +119,13 @@ export function readBackupSet(
   const creations = members.flatMap((member) => describeUnit(member).volumeCreations)
   const followed = [...new Set(members.flatMap(({ name, options }) => findKeysFollowedByRoot(name, options)))]
   const followedIn = (key: string): readonly string[] | undefined => {
-    const inside = followed.flatMap((each) => (each.startsWith(`${key}/`) ? each.slice(key.length + 1) : []))
+    const depth = key.split('/').length
+    const inside = followed.flatMap((each) => {
+      const parts = each.split('/')
+      const [top, rest] = [parts.slice(0, depth).join('/'), parts.slice(depth).join('/')]
+      // A wildcard may stand for the data directory itself.
+      return rest !== '' && (top === key || matchGlob(top, key)) ? rest : []
+    })
     return inside.length > 0 ? inside : undefined
   }
   const places = outermost.map(
