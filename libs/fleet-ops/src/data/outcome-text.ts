@@ -165,7 +165,7 @@ export function renderTransferOutcome(outcome: TransferOutcome): Lines {
       : `${unit} is restored on ${to}${snapshot ? ` from ${describeSnapshot(snapshot, nowMs)}` : ''}`
   const notes = present(
     skipped.length > 0 && `not in the snapshot: ${skipped.join(', ')}`,
-    stripped.length > 0 && `not restored, because a restore never grants privileges: ${stripped.join(', ')}`,
+    stripped.length > 0 && `not restored, because a forged snapshot could misuse them: ${stripped.join(', ')}`,
     ...migrationLines(outcome.transfer),
     copies.length > 0 && 'earlier copies of the data are kept; see: fleetctl data list',
   )

@@ -42,6 +42,10 @@ export function secureCopy(place: CheckedPlace, copy: string): readonly string[]
       // The character device 0:0 is none: overlayfs marks a deleted file with it.
       stripped.push(`the device ${path}`)
       unlinkSync(pinned)
+    } else if (status.isFIFO() || status.isSocket()) {
+      // open(2) of a named pipe blocks. At an `EnvironmentFile=`, that stops systemd itself, for all units.
+      stripped.push(`the ${status.isFIFO() ? 'named pipe' : 'socket'} ${path}`)
+      unlinkSync(pinned)
     } else if (status.isSymbolicLink() && status.uid === 0) {
       // Otherwise the link would count as the administrator's, if it lies on the way to a data directory of another
       // set.

@@ -125,6 +125,23 @@ describe('a forged snapshot', () => {
     expect(owners.get('rows')).toBe(-1)
   })
 
+  it('loses its named pipes and sockets, and the result says so', async () => {
+    const { other } = await forge({ env: { type: 'file' }, socket: { type: 'file' } })
+    // The fake repository has no such entries, so lstat pretends. restic.system.test.ts has a real pipe.
+    const modes: Readonly<Record<string, number>> = { env: constants.S_IFIFO, socket: constants.S_IFSOCK }
+    const real = await vi.importActual<typeof import('node:fs')>('node:fs')
+    const pretend = (path: PathLike, options?: { throwIfNoEntry?: boolean }) => {
+      const status = real.lstatSync(path, options)
+      return status && Object.assign(status, { mode: modes[basename(String(path))] ?? status.mode })
+    }
+    vi.mocked(lstatSync).mockImplementation(pretend as typeof lstatSync)
+    onTestFinished(() => void vi.mocked(lstatSync).mockReset())
+    const path = other.path('/var/lib/db')
+    const { stripped } = await other.restore()
+    expect(stripped?.toSorted()).toEqual([`the named pipe ${path}/env`, `the socket ${path}/socket`])
+    expect(readdirSync(path)).toEqual(['rows'])
+  })
+
   it.each([
     ['an absolute link', { conf: link('/var/lib/fleet') }],
     ['a relative link', { conf: link('../fleet') }],

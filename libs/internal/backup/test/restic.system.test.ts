@@ -28,7 +28,7 @@ describe('restic', () =>
     return { repository: realRestic, call: callWith(), withWrongPassword: () => callWith('wrong') }
   }))
 
-it('a restore keeps owners, pipes and whiteouts, and takes out devices, setuid bits and capabilities', async () => {
+it('a restore keeps owners and whiteouts, and takes out pipes, devices, setuid bits and capabilities', async () => {
   const home = createWorld().machine('node1', { '/var/lib/db/': '' })
   const [real, db] = [{ repository: realRestic, clock, environmentFile: environmentOn(home) }, home.path('/var/lib/db')]
   sh(
@@ -40,9 +40,9 @@ it('a restore keeps owners, pipes and whiteouts, and takes out devices, setuid b
   await home.backup({}, real)
   removeTree(db)
   const { snapshot = { id: '', atMs: 0 } } = await home.task({ action: 'stage' }, real)
-  expect((await home.task({ action: 'install', snapshot }, real)).stripped).toHaveLength(3)
+  expect((await home.task({ action: 'install', snapshot }, real)).stripped).toHaveLength(4)
   expect(sh(db, 'getcap -r .; find . -perm /6000; stat -c "%n %u:%g" [a-z]*').trim().split('\n')).toEqual([
-    ...['capable 0:0', 'gone 0:0', 'inner 0:0', 'outer 65534:0', 'pipe 0:0', 'rows 999:70'],
+    ...['capable 0:0', 'gone 0:0', 'inner 0:0', 'outer 65534:0', 'rows 999:70'],
   ])
   expect(() => resolveLinks(home.root, `${db}/outer`)).toThrow('is a link that a unit or a user other than root')
 })

@@ -109,7 +109,7 @@ const transferSchema = v.object({
   failure: v.optional(dataFailureSchema),
   /** The names of the data directories that the snapshot lacks. */
   skipped: v.optional(names),
-  /** The devices and the setuid bits that were not restored, in words. */
+  /** The devices, named pipes and setuid bits that were not restored, in words. */
   stripped: v.optional(names),
 })
 

@@ -200,7 +200,7 @@ export const taskResultSchema = v.object({
   failure: v.optional(dataFailureSchema),
   /** `install`: where the data is that was in the data directories before. */
   setAside: v.optional(texts),
-  /** `install`: the devices and the setuid bits that were not restored, in words. */
+  /** `install`: the devices, named pipes and setuid bits that were not restored, in words. */
   stripped: v.optional(texts),
   /** `live`, `final`: as in a backup. `stage`, `install`: the names of the data directories that the snapshot lacks. */
   skipped: v.optional(texts),
