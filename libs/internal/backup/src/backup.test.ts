@@ -172,6 +172,16 @@ describe('snapshots', () => {
     })
   })
 
+  it('a forged confirmation does not outrank later snapshots', () => {
+    const all = [at('01-01T01', ['complete', 'confirmed=9999999999999']), at('01-02T01')]
+    expect(ids(snapshotsOfSet(set, all))).toEqual(['01-02T01', '01-01T01'])
+  })
+
+  it('a snapshot from the future makes no other one expire', () => {
+    const all = [at('12-01T01'), at('01-02T01'), at('01-01T01')]
+    expect(ids(expiredSnapshots(all, { daily: 1 }, Date.parse('2030-01-10')))).toEqual(['01-01T01'])
+  })
+
   it('a pass before a pause builds only on a snapshot of stopped units', () => {
     const all = [at('01-03T00', ['partial']), at('01-02T00', ['complete', 'live']), at('01-01T00')]
     expect([parentFor('partial', all)?.id, parentFor('running', all)?.id]).toEqual(['01-01T00', '01-02T00'])

@@ -58,9 +58,14 @@ export const toSnapshot = ({ id, time, summary }: StoredSnapshot): Snapshot => (
   bytes: summary?.total_bytes_processed,
 })
 
-/** When the machine that has made a snapshot last knew that it was the home. */
-const confirmedAtMsOf = ({ tags, time }: StoredSnapshot): number =>
-  Number(tags.find((tag) => tag.startsWith(confirmedTag))?.slice(confirmedTag.length)) || Date.parse(time)
+/**
+ * When the machine that has made a snapshot last knew that it was the home. At most the time of the snapshot, because a
+ * forged tag would otherwise make all later snapshots stale.
+ */
+function confirmedAtMsOf({ tags, time }: StoredSnapshot): number {
+  const claimedMs = Number(tags.find((tag) => tag.startsWith(confirmedTag))?.slice(confirmedTag.length))
+  return Math.min(claimedMs || Number.POSITIVE_INFINITY, Date.parse(time))
+}
 
 /** Whether a former home has made the snapshot while it was cut off: an earlier one is from a later home. */
 function isStale(snapshot: StoredSnapshot, all: readonly StoredSnapshot[]): boolean {
@@ -94,6 +99,9 @@ export const parentFor = (kind: PassKind, snapshots: readonly StoredSnapshot[]):
 
 const dayMs = 86_400_000
 
+/** Whether a snapshot is forged, or a clock is wrong. The margin allows for a clock that is set to another time zone. */
+export const isFromFuture = ({ time }: StoredSnapshot, nowMs: number): boolean => Date.parse(time) > nowMs + dayMs
+
 /** The period that a time lies in, by the clock on the wall, as in `restic forget`. Weeks begin on Monday. */
 const periodOf: Readonly<Record<keyof BackupSet['keep'], (time: string) => string>> = {
   hourly: (time) => time.slice(0, 13),
@@ -115,7 +123,8 @@ export function expiredSnapshots(
   nowMs: number,
 ): readonly StoredSnapshot[] {
   if (snapshots[0] !== undefined && isStale(snapshots[0], snapshots)) return []
-  const complete = snapshots.filter(isComplete)
+  // A snapshot from the future must not take the place of a real one.
+  const complete = snapshots.filter((each) => isComplete(each) && !isFromFuture(each, nowMs))
   const kept = new Set(complete.slice(0, 1))
   for (const period of ['hourly', 'daily', 'weekly', 'monthly', 'yearly'] as const) {
     const keys = complete.map(({ time }) => periodOf[period](time))

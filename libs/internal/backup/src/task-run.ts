@@ -1,13 +1,13 @@
 /** A verification, the check of a new `restic.env`, or one task of a move or a restore. */
 import type { DataTask, DataTaskResult, Snapshot } from '@cluster/rollout'
 import * as v from 'valibot'
-import { DataFailureError } from './failure.ts'
+import { DataFailureError, resticCommand } from './failure.ts'
 import { filesOf, readJson, writeJson } from './job-files.ts'
 import { checkOwners } from './owners.ts'
 import type { DataContext } from './ports.ts'
 import { checkRestore, installSnapshot, stageSnapshot } from './restore.ts'
 import { choosePlaces, listSnapshots, markChanged, savePartial, savePass, withoutRejected } from './save.ts'
-import { isComplete, parentFor, type StoredSnapshot } from './snapshots.ts'
+import { isComplete, isFromFuture, parentFor, type StoredSnapshot } from './snapshots.ts'
 import { volumeStorageSchema } from './storage.ts'
 import { surveyRepository } from './survey.ts'
 import { checkNeeds, fingerprintPlaces } from './target.ts'
@@ -97,8 +97,18 @@ async function carryOut(
 }
 
 /** The snapshot whose ID begins with `wanted`, or the newest. */
-function chooseSnapshot({ set, hostName }: DataContext, snapshots: readonly StoredSnapshot[], wanted?: string) {
+function chooseSnapshot(context: DataContext, snapshots: readonly StoredSnapshot[], wanted?: string) {
+  const { set, hostName, clock } = context
   const [found, second] = snapshots.filter(({ id }) => id.startsWith(wanted ?? ''))
+  // Skipping that snapshot would restore old data without a word if this machine's clock is the wrong one.
+  if (found !== undefined && wanted === undefined && isFromFuture(found, clock.nowMs())) {
+    const id = found.id.slice(0, 8)
+    throw new DataFailureError({
+      kind: 'failed',
+      text: `the newest snapshot of ${set.unit}, ${id}, is dated ${found.time.slice(0, 16)}, which is in the future for ${hostName}`,
+      hint: `check the clock of ${hostName}; if the clock is right, the snapshot may be forged: name another one with "fleetctl data restore --snapshot ID ${set.unit}", or delete it ${resticCommand(context, `forget ${id}`)}`,
+    })
+  }
   if (found !== undefined && (wanted === undefined || second === undefined)) return found
   const what = found === undefined ? 'no snapshot' : 'several snapshots'
   const which = wanted === undefined ? '' : ` whose ID begins with ${wanted.slice(0, 16)}`

@@ -66,6 +66,13 @@ describe('a forged snapshot', () => {
     expect(verified).toMatchObject(refusal('has no files of state:db'))
   })
 
+  it('is restored only by its ID if it is dated in the future', async () => {
+    const { other, snapshot } = await forge({})
+    Object.assign(snapshot, { time: '2999-01-01T00:00:00Z' })
+    expect(await other.task({ action: 'stage' })).toMatchObject(refusal('which is in the future for node2'))
+    expect(await other.restore('by-id', snapshot.id)).not.toHaveProperty('failure')
+  })
+
   it('restores nothing outside the places of the set', async () => {
     const { other, snapshot } = await forge({
       '/run/fleet-data/state/fleet/machine.agekey': { type: 'file', content: 'forged' },
