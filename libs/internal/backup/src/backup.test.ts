@@ -103,6 +103,9 @@ describe("restic's errors", () => {
     ['failed', 'Fatal: pack 1234 does not exist'],
   ])('%s: %j', (kind, output) => expect(classify(output).kind).toBe(kind))
 
+  it('a panic is reported by its message, not by the end of its stack', () =>
+    expect(classify('panic: nil map\n\ngoroutine 1:\n\truntime/asm_amd64.s:1594').text).toContain('panic: nil map'))
+
   // A missing repository lets a new unit start empty, and lets a backup create another repository.
   it.each([
     ...['dial tcp', 'no such host', 'i/o timeout', 'no route to host', 'network is unreachable', 'unexpected EOF'],

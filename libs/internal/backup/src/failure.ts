@@ -105,12 +105,13 @@ export function classifyResticError(lines: readonly string[], access: Repository
   return { kind: 'failed', text: `restic has failed: ${said}`, hint: `check the repository ${restic('check')}` }
 }
 
-/** The line that says most: the fatal error, else the last retry, else the last line. */
+/** The line that says most: the panic or the fatal error, else the last retry, else the last line. */
 function summarize(output: string): string {
   const lines = output.split('\n').filter((line) => line.trim() !== '')
   const line =
     lines.findLast(saysFull) ??
     lines.find((each) => /already locked/.test(each)) ??
+    lines.find((each) => each.startsWith('panic: ')) ??
     lines.findLast((each) => each.startsWith('Fatal: ') && !each.includes('context canceled')) ??
     lines.findLast((each) => each.includes('retrying after')) ??
     lines.at(-1)
