@@ -4,7 +4,7 @@
  * An attacker may choose that text and read the result. So only complete matches count: a mask that reacted to a piece of
  * a value would let the attacker extend that piece, character by character.
  */
-import { getOrCreate } from '@cluster/prelude'
+import { getOrCreate, tryOrUndefined } from '@cluster/prelude'
 import { parseEnvironmentFile } from '@cluster/unit-file/internal'
 
 /** What stands in the place of a value. */
@@ -36,7 +36,10 @@ function partsOf(whole: string): readonly string[] {
   if (isBinary) return lines.filter(({ length }) => length >= binaryLineLengthMin)
   return [
     ...(structuredValue.test(whole) || lines.length > 1 ? [...lines, ...lines.flatMap(fieldsOf)] : []),
-    ...Array.from(whole.matchAll(/:\/\/[^\s:/@]*:([^\s/@]*)@/g), ([, password = '']) => password),
+    ...Array.from(whole.matchAll(/:\/\/[^\s:/@]*:([^\s/@]*)@/g)).flatMap(([, password = '']) => [
+      password,
+      tryOrUndefined(() => decodeURIComponent(password)) ?? password,
+    ]),
   ]
 }
 
@@ -50,8 +53,10 @@ export function findSecretTexts(value: Uint8Array): readonly string[] {
   const encodings = [value, new TextEncoder().encode(whole)].flatMap((bytes) => {
     const base64 = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''))
     const hex = Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
-    // The padding is masked too, because it depends on the length.
-    return [base64, base64.replace(/=+$/, ''), hex, hex.toUpperCase()]
+    const base64url = base64.replaceAll('+', '-').replaceAll('/', '_')
+    // The padding is masked too, because it depends on the length. The lines of wrapped base64 are not masked: they are
+    // pieces of a value.
+    return [...[base64, base64url].flatMap((text) => [text, text.replace(/=+$/, '')]), hex, hex.toUpperCase()]
   })
   const plain = [
     ...(whole.length < valueLengthMin ? [] : [whole]),
@@ -59,7 +64,12 @@ export function findSecretTexts(value: Uint8Array): readonly string[] {
       .map((part) => part.trim())
       .filter((part) => part.length >= partLengthMin && !commonSetting.test(part)),
   ]
-  const escaped = plain.flatMap((text) => [text, JSON.stringify(text).slice(1, -1), encodeURIComponent(text)])
+  const escaped = plain.flatMap((text) => [
+    text,
+    JSON.stringify(text).slice(1, -1),
+    encodeURIComponent(text),
+    new URLSearchParams({ '': text }).toString().slice(1),
+  ])
   return [...new Set([...escaped, ...(whole.length < valueLengthMin ? [] : encodings)])]
 }
 
