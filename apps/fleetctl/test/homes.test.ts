@@ -91,6 +91,7 @@ describe('a renamed unit', () => {
     rename(world, 'shop/db.service', 'shop/pg.service')
     const refusal = await run(world, 'apply --name shop --prune shop/', 1)
     expect(refusal).toContain('its data is on m2, which is lost')
+    expect(refusal).toMatch(/unless it was revoked.*then repeat your command \(apply --restore/s)
     await typeMoves(world, refusal)
     await run(world, 'apply --name shop --prune shop/')
     expect(world.cluster.runsOn('pg.service')).toEqual([0])

@@ -377,14 +377,19 @@ function describeNoMachine({ unit, others, explanation, home }: Of<'no-machine'>
     return { text, reasons: explanation, hint: `${change}, or add --force: the unit then waits for a machine` }
   const { machine, isLost, to, holders, backup } = home
   const reasons = isLost ? [...explanation, `its data is on ${machine}, which is lost`] : explanation
-  const first = isLost ? 'bring that machine back' : change
+  const first = isLost ? 'bring that machine back, unless it was revoked' : change
   if (to === undefined) return { text, reasons, hint: first }
   const withData = isLost
     ? `or restore its backup first: fleetctl data restore ${backup} ${to}`
     : `or move it with its data first: fleetctl move ${backup} ${to} --with-data`
   const moveOf = (holder: string): string => `fleetctl move ${holder} ${to} --leave-data`
   const withoutData = holders.length === 0 ? `add --force, then: ${moveOf(unit)}` : holders.map(moveOf).join(' && ')
-  const ways = [first, ...(backup === undefined ? [] : [withData]), `or, to start it without that data: ${withoutData}`]
+  // `destroy` leaves the home, but no record of the backups, so only `apply --restore` can reach them.
+  const giveUp =
+    isLost && holders.length > 0
+      ? 'or give up that data, and then repeat your command (apply --restore starts new units from their backups)'
+      : 'or, to start it without that data'
+  const ways = [first, ...(backup === undefined ? [] : [withData]), `${giveUp}: ${withoutData}`]
   return { text, reasons, hint: ways.join('; ') }
 }
 
