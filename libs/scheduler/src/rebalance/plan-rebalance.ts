@@ -83,7 +83,7 @@ export function* planRebalanceYielding<UnitData = unknown, MachineData = unknown
   const mayMove = (unit: Unit): boolean => {
     // The model hands back only units that it was given.
     const answer: unknown = isMovable(unit as Unit<UnitData>)
-    if (answer instanceof Promise) throw refuse(`isMovable returned a promise for ${unit.name}`)
+    if (typeof Object(answer).then === 'function') throw refuse(`isMovable returned a promise for ${unit.name}`)
     return Boolean(answer)
   }
   const first = yield* prepareSearch(state, rules, mayMove)
