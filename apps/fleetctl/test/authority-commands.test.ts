@@ -168,6 +168,7 @@ describe('rotate-ca during an earlier rotation', () => {
   it('names a machine that is off after two minutes, and fails', async () => {
     const outcome = await rotate(true)
     expect(outcome).toMatchObject({ exit: 1, stderr: expect.stringContaining(second) })
+    expect(outcome.stderr).toContain('No new rotation has begun')
     expect(outcome.elapsedMs / 60_000).toBeCloseTo(2, 1)
   })
 })

@@ -6,12 +6,13 @@ import type { TrustMember, TrustStatus } from '@cluster/trust'
 
 const timeOf = (timeMs: number): string => new Date(timeMs).toISOString()
 
-export const certificatesOf = ({ certificates, ca }: TrustStatus): readonly FleetCertificate[] =>
+export const certificatesOf = ({ certificates, ca, isCaExposed }: TrustStatus): readonly FleetCertificate[] =>
   certificates.map(({ notAfterMs, joinedAtMs, backup, ...certificate }) => ({
     ...certificate,
     notAfter: timeOf(notAfterMs),
     joinedAt: timeOf(joinedAtMs),
     caNotAfter: timeOf(ca.notAfterMs),
+    ...(isCaExposed && { isCaExposed }),
     backup: backup && {
       at: backup.atMs === undefined ? undefined : timeOf(backup.atMs),
       isOverdue: backup.isOverdue,

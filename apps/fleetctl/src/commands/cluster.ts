@@ -210,7 +210,7 @@ const rotateCa = defineFleetSubcommand('cluster', {
     const ended = await confirm(context, flags, { effects, question: 'Rotate the CA?' })
     if (ended !== undefined) return ended
     printStderr(context, 'Machines learn the new CA, get new certificates, and then forget the old CA.')
-    const { isDone, pending } = await rotateAuthority(context, { timeoutMs: timeoutMsOf(flags) })
+    const { isDone, hasBegun, pending } = await rotateAuthority(context, { timeoutMs: timeoutMsOf(flags) })
     const { certificates, machines } = await readCertifiedMachines(context)
     const lineOf = (id: string): string =>
       `  ${id} ${machines.get(id)?.primaryIp} ${machines.get(id)?.hostName ?? ''}`.trimEnd()
@@ -219,7 +219,9 @@ const rotateCa = defineFleetSubcommand('cluster', {
         pending.length === 0 ? [] : ['Start these machines, or revoke them with "fleetctl machine revoke":']
       return printErrorLines(
         context,
-        'The rotation is not finished. It continues by itself; if you revoke a member meanwhile, run this command again.',
+        hasBegun
+          ? 'The rotation is not finished. It continues by itself; if you revoke a member meanwhile, run this command again.'
+          : 'No new rotation has begun, because an earlier rotation is not finished. When it can finish, run this command again.',
         ...remedy,
         ...pending.map(lineOf),
       )

@@ -119,13 +119,14 @@ export async function renewCertificates(
 /**
  * Replaces the CA by one that is made now, and waits for the end. A rotation that is in progress is finished first: its
  * new CA may be known to a member that has been revoked since. After a timeout, the current rotation goes on by itself.
+ * `hasBegun` is false if that is still the earlier rotation: then no CA was made, and the caller must try again.
  *
  * @throws FleetApiError
  */
 export async function rotateAuthority(
   context: OpsContext,
   { timeoutMs }: AuthorityWaitOptions = {},
-): Promise<AuthorityOutcome> {
+): Promise<AuthorityOutcome & { readonly hasBegun: boolean }> {
   const { fleet, signal } = context
   const rotate = async (): Promise<AuthorityOutcome> => {
     const next = await retryWhileUnavailable(context, () => fleet.rotateAuthority(signal))
@@ -134,5 +135,5 @@ export async function rotateAuthority(
   }
   const before = await retryWhileUnavailable(context, () => fleet.authority(signal))
   const earlier = before.isRotating ? await rotate() : undefined
-  return earlier?.isDone === false ? earlier : await rotate()
+  return earlier?.isDone === false ? { ...earlier, hasBegun: false } : { ...(await rotate()), hasBegun: true }
 }

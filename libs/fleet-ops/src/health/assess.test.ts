@@ -196,6 +196,7 @@ const causes: Readonly<Record<Code, Cause>> = {
   },
   'ca-key-missing': { kind: 'authority', when: [{ certificate: { hasCaKey: false } }], not: [{ certificate: { hasCaKey: true } }] },
   'rotation-waits': { kind: 'authority', when: [{ certificate: { holdsUpRotation: true } }, { isDown: true, certificate: { holdsUpRotation: true } }] },
+  'ca-exposed': { kind: 'authority', when: [{ facts: { certificates: [{ machineId: 'm1', isCaExposed: true }] } }] },
   'ca-expiring': {
     kind: 'authority',
     when: [89, -1].map((days) => ({ facts: { certificates: [{ machineId: 'm1', caNotAfter: inDays(days) }] } })),

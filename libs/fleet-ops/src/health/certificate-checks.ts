@@ -21,7 +21,7 @@ export const certificateProblems = ({ certificates, machines, nowMs }: ClusterFa
 /** A rotation is advised this long before the CA expires. */
 const caWarningMs = 90 * 24 * 3_600_000
 
-/** Members without the CA's key, a CA that is about to expire, and machines that a rotation waits for. */
+/** Members without the CA's key, a CA that is exposed or about to expire, and machines that a rotation waits for. */
 export function authorityProblems({ certificates, machines, nowMs }: ClusterFacts): readonly ClusterProblem[] {
   const keyless = certificates.filter(({ machineId, hasCaKey }) => machines.has(machineId) && hasCaKey === false)
   const awaited = certificates.filter(({ holdsUpRotation }) => holdsUpRotation === true)
@@ -32,6 +32,7 @@ export function authorityProblems({ certificates, machines, nowMs }: ClusterFact
     ...awaited.map(({ machineId: id }) =>
       certificateProblem({ code: 'rotation-waits', about: id, isUp: machines.has(id) }),
     ),
+    ...(certificates[0]?.isCaExposed === true ? [certificateProblem({ code: 'ca-exposed' })] : []),
     ...expiring.map((notAfter) => certificateProblem({ code: 'ca-expiring', notAfter })),
   ]
 }

@@ -354,6 +354,11 @@ export const certificateProblem = renderedBy((found: CertificateFinding) => {
       const lastResort = fleetctl('cluster rotate-ca', 'when the machine works again, or you have revoked it')
       return problemText('authority', message, { ...first, lastResort })
     }
+    case 'ca-exposed': {
+      const message =
+        'a member that was revoked during a rotation has the key of the new CA, so the CA needs another rotation'
+      return problemText('authority', message, fleetctl('cluster rotate-ca'))
+    }
     case 'ca-expiring': {
       const message = `the CA expires at ${end}, and no certificate is renewed beyond that time`
       return problemText('authority', message, fleetctl('cluster rotate-ca'))

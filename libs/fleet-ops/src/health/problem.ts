@@ -111,6 +111,7 @@ export type CertificateFinding =
   | About<'revocations-unconfirmed' | 'ca-key-missing'>
   | About<'certificate-not-renewed' | 'certificate-expiring' | 'certificate-expired', { notAfter: string }>
   | About<'rotation-waits', { isUp: boolean }>
+  | General<'ca-exposed'>
   | General<'ca-expiring', { notAfter: string }>
   | About<'backup', { at: string | undefined; error: string | undefined }>
 

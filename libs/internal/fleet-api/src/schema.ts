@@ -798,6 +798,11 @@ export const machineCertificate = wireObject({
   joinedAt: withOpenApiDescription('RFC 3339, UTC', optionalString),
   token: withOpenApiDescription('The ID of the token with which it joined', optionalString),
   caNotAfter: withOpenApiDescription('When the newest CA expires; no certificate lasts longer', optionalString),
+  isCaExposed: withWireName(
+    'caExposed',
+    optionalBoolean,
+    'A member was revoked during a rotation of the CA, and no later rotation has finished',
+  ),
   isRenewing: withWireName('renewing', optionalBoolean, 'A new certificate is due or issued, and not in use yet'),
   hasCurrentCrl: withWireName('currentCRL', optionalBoolean, 'The machine has confirmed the latest revocations'),
   hasLostAddress: withWireName(

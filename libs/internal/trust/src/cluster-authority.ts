@@ -179,7 +179,10 @@ export function createClusterAuthority(options: ClusterAuthorityOptions): Cluste
       // A thief finds these tokens on the machine. They go first, so that no failure leaves a revoked machine with one.
       for (const [id, { uses }] of await tokens.list())
         if (uses.some((use) => use.machine === machine)) await tokens.delete(id)
-      const revoked = await machines.update(machine, (record) => record && revokedRecord(record, keep))
+      const revoked = await machines.update(
+        machine,
+        async (record) => record && revokedRecord(withExposedCa(record, await tables.ca.get(caRecordName)), keep),
+      )
       return revoked !== undefined
     },
     async revocationLists() {
@@ -227,6 +230,16 @@ export const revokedRecord = (record: MachineRecord, keep: 'nothing' | 'identity
   ...withoutKey(record),
   cleanup: { keep, address: record.current?.address ?? '', role: (record.current ?? record.former)?.role },
 })
+
+/**
+ * The record of a machine that is about to be revoked. A member has the key of the CA that a running rotation leads to,
+ * so the end of that rotation must not count as a replacement of the CA.
+ */
+export function withExposedCa(record: MachineRecord, ca: CaRecord | undefined): MachineRecord {
+  const next = ca?.certificates[1]
+  if (next === undefined || record.current?.role !== 'member') return record
+  return { ...record, exposedCa: readCertificate(next).fingerprint }
+}
 
 /** The public keys for which the CA is encrypted: those of the members that are not revoked. */
 export function recipientsAmong(

@@ -3,7 +3,7 @@ import type { KeyObject } from 'node:crypto'
 import { createCsr, type RevocationList } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
 import type { ClusterMachines } from './authority-loop.ts'
-import { revokedRecord } from './cluster-authority.ts'
+import { revokedRecord, withExposedCa } from './cluster-authority.ts'
 import { issueForRequest, issueRevocationLists } from './issue.ts'
 import { type Keyring, sealKeyring } from './keyring.ts'
 import { emptyRecord, withCertificate } from './ledger.ts'
@@ -62,12 +62,17 @@ export async function finishRestore(options: RestoreOptions, signal: AbortSignal
   for (const [id, { current }] of await tables.machines.list(signal)) {
     if (id === machine) await removeLeftovers(id, { keep: 'identity', address: current?.address ?? '' }, signal)
     else if (current?.role === 'member')
-      await tables.machines.update(id, (old) => old && revokedRecord(old, 'identity'))
+      await tables.machines.update(id, (old) => old && revokedRecord(withExposedCa(old, local.ca), 'identity'))
   }
   await options.prepareRestoredRegistry?.(signal)
   const holder = { role: 'member', hostName, joinedAtMs: nowMs } as const
   await tables.machines.update(machine, (old = emptyRecord) =>
-    withCertificate({ ...old, cleanup: undefined }, holder, { certificate, ca, nowMs: 0, lifetimeMs: 0 }),
+    withCertificate({ ...withExposedCa(old, local.ca), cleanup: undefined }, holder, {
+      certificate,
+      ca,
+      nowMs: 0,
+      lifetimeMs: 0,
+    }),
   )
   await tables.members.delete(machine, signal)
   await kv.delete(tables.keys.certificate(machine), { signal })

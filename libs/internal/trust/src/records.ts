@@ -51,6 +51,8 @@ export const machineRecordSchema = v.object({
   current: v.optional(credentialSchema),
   /** What a revoked machine was, for its successor. */
   former: v.optional(v.object({ role: roleSchema, hostName: v.optional(v.string()) })),
+  /** The fingerprint of the new CA, if a member with this ID was revoked during a rotation. A successor keeps it. */
+  exposedCa: v.optional(v.string()),
   revokedKeyIds: v.array(v.string()),
   revoked: v.array(issuedSchema),
   /** Present from a revocation until the machine's other keys in the store are removed. */

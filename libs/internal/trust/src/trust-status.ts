@@ -53,6 +53,8 @@ export type TrustStatus = {
   /** The fingerprint and the end of the newest CA. */
   readonly ca: { readonly fingerprint: string; readonly notAfterMs: number }
   readonly isRotating: boolean
+  /** A member was revoked during a rotation, and no later rotation has finished: the member has a trusted CA's key. */
+  readonly isCaExposed: boolean
   /** The revoked machines whose leftovers have not been removed yet. */
   readonly revoking: readonly string[]
 }
@@ -110,6 +112,7 @@ export async function readTrustStatus(
     certificates,
     ca: { fingerprint, notAfterMs: +notAfter },
     isRotating: next !== undefined,
+    isCaExposed: records.some(([, { exposedCa }]) => exposedCa === first.fingerprint || exposedCa === fingerprint),
     revoking: records.flatMap(([machine, { cleanup }]) => (cleanup === undefined ? [] : machine)),
   }
 }

@@ -248,6 +248,34 @@ it('a rotation cancels all tokens, waits for a machine that is off, and lets mac
   )
   await first.authority.revoke('a', 'nothing')
   await rotated([first, late], next)
+  expect((await cluster.status(first)).isCaExposed).toBe(false)
+})
+
+it('a member that is revoked during a rotation exposes the CA until a later rotation has finished', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const { authority, member } = first
+  const isExposed = async () => (await cluster.status(first)).isCaExposed
+  for (const id of ['before', 'during'])
+    await cluster.machine(id).join(member, (await tokenOf(first, { role: 'member' })).secret)
+  await authority.revoke('before', 'nothing')
+  const known = await authority.beginRotation()
+  await until(async () => (await cluster.status(first)).isRotating)
+  await authority.revoke('before', 'identity')
+  expect(await isExposed()).toBe(false)
+  await authority.revoke('during', 'identity')
+  expect(await isExposed()).toBe(true)
+  await rotated([first], known)
+  await cluster.settle(first)
+  // The successor is off, so the next rotation waits.
+  await cluster.machine('during', 'successor').join(member, (await tokenOf(first, { replaces: ['during'] })).secret)
+  expect(await isExposed()).toBe(true)
+  const next = await authority.beginRotation()
+  await until(async () => (await cluster.status(first)).isRotating)
+  expect(await isExposed()).toBe(true)
+  await cluster.machine('during', 'successor').start({ isMember: false })
+  await rotated([first], next)
+  expect(await isExposed()).toBe(false)
 })
 
 it('no replayed, foreign or malformed update rolls a machine back after two rotations', async () => {

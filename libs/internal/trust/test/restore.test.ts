@@ -76,6 +76,8 @@ it('agents come back by a token to a backup from before or during a rotation, al
   await halfDone.paste(returned)
   await returned.start({ isMember: false })
   await untilOnlyTrusts(returned, next)
+  // The lost member had the key of both CAs.
+  expect((await halfDone.cluster.status(halfDone.first)).isCaExposed).toBe(true)
 })
 
 it('a restore undoes revocations and tokens, and takes back agents with a later certificate or key', async () => {

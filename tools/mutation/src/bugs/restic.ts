@@ -64,7 +64,7 @@ export const resticBugs: readonly PlantedBug[] = [
     name: 'restore-takes-any-path',
     about: "a restore also fetches the paths of a snapshot that are not the set's",
     file: `${source}/restore.ts`,
-    find: 'snapshot, place.snapshotPath, opened.pinned)',
+    find: 'snapshot, each.snapshotPath, opened.pinned)',
     replace: "snapshot, '/run/fleet-data', opened.pinned)",
     promise: [security, 'name="snapshot-confined"'],
     test: [hostile, 'restores nothing outside the places of the set'],

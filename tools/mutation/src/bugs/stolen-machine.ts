@@ -260,8 +260,8 @@ export const stolenMachineBugs: readonly PlantedBug[] = [
     about: 'a rotation of the CA cancels no token',
     promise: ['docs/reference/security.md', 'name="token-rotate"'],
     file: 'libs/internal/trust/src/cluster-authority.ts',
-    find: 'await tokens.delete(id)',
-    replace: 'await tokens.get(id)',
+    find: '.keys()) await tokens.delete(id)',
+    replace: '.keys()) await tokens.get(id)',
     test: ['libs/internal/trust/test/lifecycle.test.ts', 'cancels all tokens'],
   },
   {
