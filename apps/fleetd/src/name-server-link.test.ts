@@ -6,10 +6,39 @@ it('each change of the link is published once, and an unreadable list is not a m
   const [without, withLink] = ['    lo: 0 0\nno-fleet-dns: 0 0\n', '    lo: 0 0\nfleet-dns: 0 0\n']
   const readings = [without, without, withLink, withLink, '', without]
   const [clock, stop, changes] = [createManualClock(), new AbortController(), [] as unknown[]]
-  const read = async () => readings.shift() ?? without
-  const watching = watchNameServerLink({ read, onChange: (has) => void changes.push(has), clock }, stop.signal)
+  const read = async (path: string) => (path === '/proc/net/dev' ? (readings.shift() ?? without) : '')
+  const addressesOf = async () => ['169.254.53.53']
+  const watching = watchNameServerLink(
+    { read, addressesOf, onChange: (has) => void changes.push(has), clock },
+    stop.signal,
+  )
   await clock.advance(60_000)
   stop.abort()
   await watching
   expect(changes).toEqual([false, true, undefined, false])
+})
+
+it('with the link, a lookup decides, whatever resolv.conf names, and one failure does not count', async () => {
+  const [clock, stop, changes] = [createManualClock(), new AbortController(), [] as unknown[]]
+  const machine = { conf: 'nameserver 127.0.0.1\n', failures: 1, lookups: 0, isSilent: false }
+  const read = async (path: string) => (path === '/proc/net/dev' ? 'fleet-dns: 0 0\n' : machine.conf)
+  const addressesOf = async () => {
+    if (machine.isSilent) await new Promise(() => undefined)
+    machine.lookups++
+    if (machine.failures-- > 0) throw new Error('ENOTFOUND')
+    return ['169.254.53.53']
+  }
+  const onChange = (has: unknown) => void changes.push(has)
+  const watching = watchNameServerLink({ read, addressesOf, onChange, clock }, stop.signal)
+  const after = async (ms: number, change: Partial<typeof machine>) => {
+    Object.assign(machine, change)
+    await clock.advance(ms)
+    return changes.splice(0)
+  }
+  expect([await after(15_000, {}), machine.lookups]).toEqual([[true], 2])
+  expect(await after(7000, { conf: 'nameserver 192.0.2.1\n', failures: Infinity })).toEqual([false])
+  expect(await after(35_000, { failures: 0 })).toEqual([true])
+  expect(await after(60_000, { isSilent: true })).toEqual([false])
+  stop.abort()
+  await watching
 })

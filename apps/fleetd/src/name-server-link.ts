@@ -1,21 +1,50 @@
-/** Notices whether this machine has the cluster's name server. Its socket unit creates a link, and deletes it when it stops. */
+/**
+ * Notices whether this machine resolves the cluster's names. The name server's socket unit creates a link, and deletes it
+ * when it stops. While the link exists, a lookup decides, as in `fleetctl doctor`.
+ */
+import { resolvConfPath, resolvesClusterNames } from '@cluster/dns'
 import type { Clock } from '@cluster/prelude'
 
 export type NameServerLinkOptions = {
   /** The text of a file; `''` if it cannot be read. */
   readonly read: (path: string) => Promise<string>
+  /** The addresses of a name, from the C library. Rejects if the name does not resolve. */
+  readonly addressesOf: (name: string) => Promise<readonly string[]>
   readonly onChange: (hasNameServer: boolean | undefined) => void
   readonly clock: Clock
 }
 
 const checkEveryMs = 3000
+/** A lookup occupies a thread of the pool, so its result is kept for this long, unless resolv.conf changes. */
+const lookUpEveryMs = 30_000
+const lookupTimeoutMs = 10_000
 
 /** Runs until the signal fires. A list of links that cannot be read gives `undefined`. */
-export async function watchNameServerLink({ read, onChange, clock }: NameServerLinkOptions, signal: AbortSignal) {
+export async function watchNameServerLink(options: NameServerLinkOptions, signal: AbortSignal) {
+  const { read, addressesOf, onChange, clock } = options
+  let last: { readonly conf: string; readonly atMs: number; readonly resolves: boolean } | undefined
+  // A lookup cannot be cancelled, and a silent server must not delay the shutdown.
+  const lookUp = async (): Promise<boolean> =>
+    !signal.aborted &&
+    (await Promise.race([
+      resolvesClusterNames(addressesOf).catch(() => false),
+      clock.sleep(lookupTimeoutMs, signal).then(() => false),
+    ]))
+  const resolves = async (): Promise<boolean> => {
+    const conf = await read(resolvConfPath)
+    if (last?.conf === conf && clock.monotonicMs() - last.atMs < lookUpEveryMs) return last.resolves
+    let result = await lookUp()
+    // One failure is no fault: systemd-resolved may be restarting, or "names setup" may be under way.
+    if (!result) result = await clock.sleep(checkEveryMs, signal).then(lookUp)
+    last = { conf, atMs: clock.monotonicMs(), resolves: result }
+    return result
+  }
   for (let before: boolean | undefined; !signal.aborted; await clock.sleep(checkEveryMs, signal)) {
     const links = await read('/proc/net/dev')
     const hasLink = links === '' ? undefined : /^ *fleet-dns:/m.test(links)
-    if (hasLink !== before) onChange(hasLink)
-    before = hasLink
+    if (hasLink !== true) last = undefined
+    const hasNameServer = hasLink && (await resolves())
+    if (hasNameServer !== before && !signal.aborted) onChange(hasNameServer)
+    before = hasNameServer
   }
 }

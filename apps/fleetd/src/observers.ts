@@ -1,4 +1,5 @@
 /** Runs the checks whose findings a machine with systemd publishes for `fleetctl status`. */
+import { lookup } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import type { Fleet } from '@cluster/fleet'
 import type { Kv } from '@cluster/kv'
@@ -11,6 +12,7 @@ import { probeOverlay } from './overlay-prober.ts'
 type Parts = { readonly fleet: Fleet; readonly kv: Kv; readonly fleetPrefix: string; readonly units: DbusUnitManager }
 
 const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(() => '')
+const addressesOf = async (name: string) => (await lookup(name, { all: true })).map(({ address }) => address)
 
 export async function runObservers({ fleet, kv, fleetPrefix, units: { readUsage } }: Parts, signal: AbortSignal) {
   const probe = async (address: string, mtu: number) =>
@@ -21,7 +23,15 @@ export async function runObservers({ fleet, kv, fleetPrefix, units: { readUsage 
       { read, readUsage, clock, onChange: (memoryPressure) => fleet.reconfigure({ memoryPressure }) },
       signal,
     ),
-    watchNameServerLink({ read, clock, onChange: (hasNameServer) => fleet.reconfigure({ hasNameServer }) }, signal),
+    watchNameServerLink(
+      {
+        read,
+        clock,
+        addressesOf,
+        onChange: (hasNameServer) => fleet.reconfigure({ hasNameServer }),
+      },
+      signal,
+    ),
     probeOverlay(
       {
         kv,

@@ -15,6 +15,16 @@ export const upstreamsCacheMs = 100
 /** The name server's own name. It resolves without a zone, so it tests a machine's set-up. */
 export const nameServerName = `fleet-dns.${clusterDomain}`
 
+/**
+ * Whether a machine's programs reach the name server. Only a lookup tells: the way may lead through resolv.conf,
+ * systemd-resolved's stub, nss-resolve or a local forwarder such as dnsmasq.
+ *
+ * @param addressesOf resolves a name with the C library; empty if that fails
+ */
+export const resolvesClusterNames = async (
+  addressesOf: (name: string) => Promise<readonly string[]>,
+): Promise<boolean> => (await addressesOf(nameServerName)).includes(nameServerAddress)
+
 /** A TXT query for this name tests the upstream servers, and gives a `NameServerStatus` as JSON. */
 export const statusName = `_status.${clusterDomain}`
 

@@ -13,6 +13,7 @@ export {
   parseNameServers,
   resolvConfPath,
   resolvedUplinkConfPath,
+  resolvesClusterNames,
   statusName,
   type UpstreamStatus,
   upstreamConfPath,

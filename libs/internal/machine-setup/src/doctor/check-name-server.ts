@@ -6,6 +6,7 @@ import {
   nameServerName,
   parseNameServers,
   resolvConfPath,
+  resolvesClusterNames,
   upstreamConfPath,
   zoneFilePath,
 } from '@cluster/dns'
@@ -89,8 +90,7 @@ export async function checkResolver({ read, addressesOf }: HostProbe): Promise<H
     const message = `${resolvConfPath} also names ${others.join(', ')}: programs with musl, as on Alpine, ask all servers at once, and may miss names of the cluster`
     return error('resolv-conf-changed', message, `move the other name servers to ${upstreamConfPath}, then: ${setUp}`)
   }
-  if ((await addressesOf(nameServerName)).includes(nameServerAddress))
-    return good(`this machine resolves ${clusterDomain}`)
+  if (await resolvesClusterNames(addressesOf)) return good(`this machine resolves ${clusterDomain}`)
   if (others.length > 0 && (await read(upstreamConfPath)) !== undefined) {
     const hint = `keep that program from writing the file (NetworkManager: rc-manager=unmanaged; dhcpcd: nohook resolv.conf), then: ${setUp}`
     return error(
