@@ -85,7 +85,9 @@ it('three commands restore a nightly file from before a rotation, and the agents
   const printed = await sh('m5', `${restore} 2>&1`)
   expect(printed).toMatch(/The CA is \d+ (s|min) old.*rotate-ca\nRevocations since the backup are undone/)
   expect(printed).not.toContain('Failed')
-  for (const machine of ['m6', 'm7']) await sh(machine, lastLine(printed))
+  await expect(sh('m6', lastLine(printed))).rejects.toThrow('which of these machines it replaces')
+  await sh('m6', lastLine(await sh('m5', `fleetctl token create --replace ${cluster.lab.machines[0]?.machineId}`)))
+  await sh('m7', lastLine(printed))
   await untilProblems(
     cluster,
     'm6',

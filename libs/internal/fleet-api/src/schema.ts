@@ -794,7 +794,7 @@ export const machineCertificate = wireObject({
   isOverdue: withWireName('overdue', v.boolean(), 'The certificate should have been renewed by now'),
   role: v.optional(v.picklist(['member', 'agent'])),
   address: withOpenApiDescription('The IP address in the certificate', v.optional(v.string())),
-  hostName: withOpenApiDescription('The host name with which the machine joined', v.optional(v.string())),
+  hostName: withOpenApiDescription('The host name that the machine has last reported', v.optional(v.string())),
   joinedAt: withOpenApiDescription('RFC 3339, UTC', optionalString),
   token: withOpenApiDescription('The ID of the token with which it joined', optionalString),
   caNotAfter: withOpenApiDescription('When the newest CA expires; no certificate lasts longer', optionalString),

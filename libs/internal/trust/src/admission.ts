@@ -35,7 +35,7 @@ export function verifyToken(token: TokenRecord | undefined, secret: string, nowM
 export function useToken(token: TokenRecord, applicant: Applicant, records: Records, nowMs: number) {
   const { keyId } = applicant
   const earlier = token.uses.find((use) => use.keyId === keyId)
-  const machine = earlier?.machine ?? chooseId(token, applicant)
+  const machine = earlier?.machine ?? chooseId(token, applicant, records, nowMs)
   checkKeyIsFree({ machine, keyId }, records, token)
   checkIdIsFree({ machine, keyId }, records.get(machine), token, nowMs)
   if (earlier !== undefined) return { machine, token }
@@ -46,17 +46,32 @@ export function useToken(token: TokenRecord, applicant: Applicant, records: Reco
 const usedUp = ({ usesMax }: TokenRecord): TrustError =>
   refusal(`the token has been used ${usesMax === 1 ? 'once' : `${usesMax} times`}, which is its limit`, newToken)
 
-/** A successor takes its own former ID, or that of the machine with its host name, or else the first that is vacant. */
-function chooseId(token: TokenRecord, { machine, hostName }: Applicant): string {
+/**
+ * A successor takes its own former ID, or that of the machine with its host name, or the only one that is vacant. Labels
+ * and secrets follow the ID, so this function does not guess among several.
+ */
+function chooseId(token: TokenRecord, { machine, hostName }: Applicant, records: Records, nowMs: number): string {
   if (token.replaces.length === 0) return machine
-  const vacant = token.replaces.filter((one) => !token.uses.some((use) => use.machine === one.machine))
-  const chosen =
-    vacant.find((one) => one.machine === machine) ??
-    vacant.find((one) => hostName !== undefined && one.hostName === hostName) ??
-    vacant[0]
+  const unused = token.replaces.filter((one) => !token.uses.some((use) => use.machine === one.machine))
+  if (unused.some((one) => one.machine === machine)) return machine
+  const namesakes = unused.filter((one) => hostName !== undefined && one.hostName === hostName)
+  const candidates = namesakes.length > 0 ? namesakes : unused
+  // Another token may have filled a place.
+  const vacant = candidates.filter((one) => !hasValidCertificate(records.get(one.machine), nowMs))
+  if (vacant.length > 1) {
+    const places = vacant.map((one) => `${one.hostName ?? 'a machine'} (${one.machine})`).join(', ')
+    throw refusal(
+      `the host name of this machine does not tell which of these machines it replaces: ${places}`,
+      'give this machine the host name of its predecessor, or paste the line from this command on a member: fleetctl token create --replace ID',
+    )
+  }
+  const chosen = vacant[0] ?? candidates[0]
   if (chosen === undefined) throw usedUp(token)
   return chosen.machine
 }
+
+const hasValidCertificate = (record: MachineRecord | undefined, nowMs: number): boolean =>
+  record?.current !== undefined && expiryOf(record.current) > nowMs
 
 function checkKeyIsFree({ machine, keyId }: Applicant, records: Records, token: TokenRecord): void {
   for (const [id, { current, revokedKeyIds }] of records) {
@@ -80,7 +95,7 @@ export function checkIdIsFree(
   nowMs: number,
 ): void {
   if (record === undefined || record.current?.keyId === keyId) return
-  if (record.current !== undefined && expiryOf(record.current) > nowMs) {
+  if (hasValidCertificate(record, nowMs)) {
     const clone = 'if it is a clone, give it an ID of its own: systemd-id128 new > /etc/machine-id'
     const hint = `if this machine was reinstalled, ${replaceHint(machine)}; ${clone}`
     throw refusal(`there is a machine ${machine} with another key`, hint)

@@ -294,6 +294,8 @@ async function runTask(loop: Loop, pass: Pass, machine: string, task: MachineTas
   const change = async (record: MachineRecord | undefined): Promise<MachineRecord | undefined> => {
     if (JSON.stringify(record) !== planned) return undefined
     if (task.kind === 'import') return importedRecord(loop, pass, machine, task.reported)
+    if (task.kind === 'rename')
+      return record?.current && { ...record, current: { ...record.current, hostName: task.hostName } }
     const issuance = await issueRenewal(pass.keyring, readCertificate(task.from), time)
     return issuance && record?.current && withCertificate(record, record.current, issuance)
   }

@@ -39,6 +39,8 @@ export type MachineTask =
   | { readonly kind: 'renew'; readonly from: string }
   /** The machine does not use its latest certificate yet. */
   | { readonly kind: 'offer'; readonly certificate: string }
+  /** The machine has another host name now. Backups and tokens match successors by the name in the ledger. */
+  | { readonly kind: 'rename'; readonly hostName: string }
 
 export type MachineFacts = {
   readonly record: MachineRecord | undefined
@@ -84,9 +86,10 @@ export function planMachine({
     return { kind: 'renew', from: reported.certificate.pem }
   const isDue = current.renewAtMs <= nowMs || current.issued.at(-1)?.ca !== signer.fingerprint
   if (isDue) return { kind: 'renew', from: current.certificate }
-  return report === undefined || usesLatest(current, report)
-    ? undefined
-    : { kind: 'offer', certificate: current.certificate }
+  if (report === undefined) return undefined
+  if (!usesLatest(current, report)) return { kind: 'offer', certificate: current.certificate }
+  const { hostName } = report
+  return hostName === undefined || hostName === current.hostName ? undefined : { kind: 'rename', hostName }
 }
 
 /**

@@ -95,10 +95,21 @@ describe('a successor', () => {
   it.each([
     ['c', 'host-b', 'c'],
     ['x', 'host-b', 'b'],
-    ['x', 'host-x', 'a'],
   ])('with the ID %s and the host name %s becomes %s', (machine, hostName, expected) =>
     expect(join(replacing('a', 'b', 'c'), { machine, hostName }).machine).toBe(expected),
   )
+
+  it('is refused if its host name fits none of several vacant places, or more than one', () => {
+    const stranger = { machine: 'x', hostName: 'host-x' }
+    expect(() => join(replacing('a', 'b'), stranger)).toThrow('replaces: host-a (a), host-b (b)')
+    const twins = { ...token, replaces: ['a', 'b'].map((machine) => ({ machine, hostName: 'host-x' })) }
+    expect(() => join(twins, stranger)).toThrow('does not tell')
+  })
+
+  it('takes the only vacant place under any host name', () => {
+    expect(join(replacing('b'), { machine: 'x', hostName: 'host-x' }).machine).toBe('b')
+    expect(join(replacing('a', 'b'), { machine: 'x', hostName: 'host-x' }, valid).machine).toBe('b')
+  })
 
   it('does not get an ID that the token has given away', () => {
     const second = join(join(replacing('a', 'b'), {}).token, { keyId: 'second' })

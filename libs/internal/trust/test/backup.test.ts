@@ -5,7 +5,16 @@ import { renderKey } from '@cluster/pki'
 import { createModelKv } from '@cluster/testing'
 import { decodeBackup, foundCluster } from '@cluster/trust'
 import { expect, it } from 'vitest'
-import { backupText, createTestCluster, dayMs, sourceOf, type TestMachine, tokenOf, until } from './test-cluster.ts'
+import {
+  backupText,
+  createTestCluster,
+  dayMs,
+  prefix,
+  sourceOf,
+  type TestMachine,
+  tokenOf,
+  until,
+} from './test-cluster.ts'
 
 const backupsOf = ({ directory }: TestMachine): readonly string[] =>
   existsSync(join(directory, 'backups'))
@@ -145,6 +154,19 @@ it('a backup names every member with its address, and no agent', async () => {
     await cluster.machine(role).join(member, (await tokenOf(member, { role })).secret)
   const { members } = await decodeBackup(sourceOf(await backupText(member)), (await authority.keyring()).backupKey, 1)
   expect(members.slice(1)).toEqual([{ machine: 'member', hostName: 'host-member', address: '10.0.0.2' }])
+})
+
+it('a backup and the status have the new host name of a renamed member', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const { authority, member } = first
+  const renamed = await cluster.add('m2', 'member', member)
+  await renamed.stop()
+  const key = `${prefix}/machines/m2`
+  await cluster.kv.put(key, (await cluster.kv.get(key))?.value.replace(' host-m2', ' db2') ?? '')
+  await until(async () => (await cluster.status(first)).certificates[1]?.hostName === 'db2')
+  const { members } = await decodeBackup(sourceOf(await backupText(member)), (await authority.keyring()).backupKey, 1)
+  expect(members[1]).toMatchObject({ machine: 'm2', hostName: 'db2' })
 })
 
 it('only its owner can read the backups of a member', async () => {

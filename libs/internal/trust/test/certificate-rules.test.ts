@@ -50,7 +50,11 @@ const newCrl = await crlOf(newCa)
 const recordOf = (...certificates: readonly Certificate[]): MachineRecord =>
   certificates.reduce((record, certificate) => {
     const ca = (certificate === rotated ? newCa : oldCa).certificate
-    return withCertificate(record, { role: 'agent', joinedAtMs: 0 }, { certificate, ca, nowMs: +now, lifetimeMs })
+    return withCertificate(
+      record,
+      { role: 'agent', hostName: 'host', joinedAtMs: 0 },
+      { certificate, ca, nowMs: +now, lifetimeMs },
+    )
   }, emptyRecord)
 const reportOf = (certificate: Certificate | undefined, authorities = bothCas) =>
   certificate && parseReport(renderReport({ certificate, authorities, revocationLists: [] }, 'host'))
@@ -242,7 +246,11 @@ describe('a revocation', () => {
 
 it('a record keeps the last three expired certificates, because the clock may be wrong', () => {
   const late = { certificate: rotated, ca: newCa.certificate, nowMs: +now + 40 * dayMs, lifetimeMs }
-  const record = withCertificate(recordOf(first, renewed, moved, promoted), { role: 'agent', joinedAtMs: 0 }, late)
+  const record = withCertificate(
+    recordOf(first, renewed, moved, promoted),
+    { role: 'agent', hostName: 'host', joinedAtMs: 0 },
+    late,
+  )
   expect(withoutKey(record).revoked).toMatchObject(
     [renewed, moved, promoted, rotated].map(({ serial }) => ({ serial })),
   )
