@@ -92,6 +92,8 @@ it.each(['revoke', 'replace'])('machine %s names the open tokens that it cancels
   expect([exit, stderr.match(/Token \w+ cancelled/g)]).toEqual([0, [`Token ${leaked} cancelled`]])
   const { stdout } = await fleetctlIn(world, ['machine', command, '--dry-run', second])
   expect(stdout.match(/Cancels the token \w+/g)).toEqual([`Cancels the token ${leaked}`])
+  const unknown = await fleetctlIn(world, ['machine', command, '--yes', 'gone'])
+  expect(unknown.stderr.includes('revoked already, give its full ID')).toBe(command === 'replace')
 })
 
 it('backup writes a file that only its owner can read', async () => {

@@ -170,7 +170,9 @@ const replace = defineFleetSubcommand('machine', {
   run: async (context, { args, flags }) => {
     if (args.length === 0) return printUsage(context, 'Name a machine', 'machine replace m3')
     const certified = await readCertifiedMachines(context)
-    const replaces = [...unwrapOrThrow('Nothing done: ', findCertifiedMachines(args, certified.machines))]
+    const found = findCertifiedMachines(args, certified.machines)
+    if (!found.ok) throw refusal(`Nothing done: ${found.error}`, 'If the machine is revoked already, give its full ID.')
+    const replaces = [...found.value]
     const ended = await confirm(context, flags, await previewRevocation(context, replaces, certified))
     if (ended !== undefined) return ended
     const exit = await revokeAndReport(context, replaces, certified, 'identity', timeoutMsOf(flags))
