@@ -71,6 +71,13 @@ it.each<[string, Partial<typeof usual>, readonly string[]]>([
   expect(steps).toEqual(expected)
 })
 
+it("a failure of the script points to its output, not to the name server's journal", async () => {
+  const runProgram = async (argv: readonly string[]) => Number(argv.includes('switch'))
+  await expect(setUpNames({ ...createMachine({}).host, runProgram })).rejects.toMatchObject({
+    hint: expect.stringContaining('output above'),
+  })
+})
+
 it('an undo is refused if it would leave the machine without a name server', async () => {
   const { host, steps } = createMachine({ servers: ['169.254.53.53'] })
   await expect(undoNames(host)).rejects.toThrow('is gone')

@@ -50,7 +50,8 @@ function requirePackagedMachine({ isRoot }: HostProbe): void {
 }
 
 async function run({ runProgram, signal }: NameSetupHost, ...argv: [string, ...string[]]): Promise<void> {
-  if ((await runProgram(argv, signal)) !== 0) throw failed(`"${argv.join(' ')}" failed`, seeLog)
+  const hint = argv[0] === script ? 'the reason is in its output above' : seeLog
+  if ((await runProgram(argv, signal)) !== 0) throw failed(`"${argv.join(' ')}" failed`, hint)
 }
 
 /**
