@@ -220,7 +220,7 @@ export async function openTrustManager(
   const files = resolveTrustDirectoryPaths(directory)
   if (![files.certFile, copyPathOf(files.certFile), files.authorityFile].some(existsSync)) {
     throw new TrustError('trust/not-joined', `trust_dir: there is no ${files.certFile}`, {
-      hint: 'run "fleetctl cluster init" on the first machine of a cluster, and "fleetctl cluster join" on the others',
+      hint: 'if this machine has lost its files, run "fleetctl machine replace MACHINE" on a member, and paste its line here. For a new cluster, run "fleetctl cluster init" on the first machine, and "fleetctl cluster join" on the others',
     })
   }
   const repair = () => repairTrustDirectory(files, { ...options, nowMs: options.clock.nowMs() })

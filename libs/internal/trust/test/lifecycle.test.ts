@@ -322,6 +322,11 @@ it("a report with another machine's certificate, a foreign one or too much text 
   expect((await cluster.status(first)).certificates.map(({ machineId }) => machineId)).toEqual(['m1'])
 })
 
+it('a machine without its trust directory is told how to be replaced', () =>
+  expect(createTestCluster().machine('m2').openManager()).rejects.toMatchObject({
+    hint: expect.stringContaining('fleetctl machine replace'),
+  }))
+
 it('a trust directory that was copied from another machine is refused', async () => {
   const cluster = createTestCluster()
   await cluster.found()
