@@ -67,9 +67,15 @@ export async function previewJoin(target: JoinTarget, request: Omit<JoinRequest,
  * Checks the network between this machine and every member that is up, without using up the token. The members' ports are
  * dialled from here, and each member dials `ports`, on which the caller must listen.
  *
+ * @param daemonPorts those of `ports` on which this machine's fleetd listens instead. A fleetd that fails to start closes
+ *   them at any moment, so a refused connection there is no sign of a firewall
  * @throws `trust/join-failed`, which names each blocked port and its direction; `trust/refused`
  */
-export async function checkJoinNetwork(target: JoinTarget, ports: readonly number[]): Promise<JoinCheck> {
+export async function checkJoinNetwork(
+  target: JoinTarget,
+  ports: readonly number[],
+  daemonPorts: readonly number[] = [],
+): Promise<JoinCheck> {
   const first = await post(target, checkPath, { ports }, checkResponseSchema)
   const { address } = first
   const checkMember = async ({ peerUrl, clientUrl }: JoinMember): Promise<readonly string[]> => {
@@ -83,9 +89,9 @@ export async function checkJoinNetwork(target: JoinTarget, ports: readonly numbe
     // The machine needs only one join endpoint. A member whose endpoint does not answer cannot call back.
     const asked = () => post({ ...target, url }, checkPath, { ports }, checkResponseSchema).catch(() => undefined)
     const answer = url === target.url ? first : ports.length === 0 ? undefined : await asked()
-    const incoming = (answer?.blocked ?? []).map(
-      ({ port, reason }) => `${host} cannot connect to port ${port} of ${address} (${reason})`,
-    )
+    const incoming = (answer?.blocked ?? [])
+      .filter(({ port, reason }) => reason !== 'ECONNREFUSED' || !daemonPorts.includes(port))
+      .map(({ port, reason }) => `${host} cannot connect to port ${port} of ${address} (${reason})`)
     return [...incoming, ...(await Promise.all(outgoing)).flat()]
   }
   const others = first.members.filter(

@@ -126,6 +126,13 @@ it('the check before a join names each blocked port and its direction, and uses 
   expect(await authority.listTokens()).toMatchObject([{ machines: [] }])
 })
 
+it('the check before a join accepts a port that the failing fleetd of this machine has just closed', async () => {
+  const { token, port } = await openMember()
+  const target = { ...(await token('member')), localAddress: '127.0.0.2' }
+  await expect(checkJoinNetwork(target, [port])).rejects.toThrow('ECONNREFUSED')
+  await expect(checkJoinNetwork(target, [port], [port])).resolves.toMatchObject({ address: '127.0.0.2' })
+})
+
 it('a member calls back only the holder of a token for members', async () => {
   const { token, port } = await openMember()
   const target = { ...(await token('agent')), localAddress: '127.0.0.2' }

@@ -167,7 +167,8 @@ function observe(host: SetupHost, facts: Facts, question: Question): Promise<Par
       const unusablePorts = [...held.failures].flatMap(([port, code]) =>
         code === 'EADDRINUSE' && acceptsUsedPorts ? [] : { port, code },
       )
-      if (unusablePorts.length === 0) await checkJoinNetwork({ ...token, localAddress }, ports)
+      const daemonPorts = [...held.failures.keys()]
+      if (unusablePorts.length === 0) await checkJoinNetwork({ ...token, localAddress }, ports, daemonPorts)
       return { unusablePorts }
     })
     .with({ kind: 'admission' }, async ({ application }) => ({
