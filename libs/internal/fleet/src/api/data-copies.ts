@@ -106,7 +106,7 @@ export const removeDataCopies: RouteHandler<'removeDataCopies'> = async (context
   const lasting = new AbortController().signal
   const left = await call.whileIdle(ask(context, view, machine, request, lasting).catch(textOf))
   if (typeof left === 'string') return errorReply(409, `the copies on ${machine} may still be there: ${left}`)
-  await forgetCopies(context, machine, request.data, left, lasting)
+  await forgetCopies(context, machine, entries, left, lasting)
   return toCopies(machine, entries, left)
     .filter(({ path }) => input.copies.some((asked) => asked.path === path))
     .map((copy) => ({ ...copy, obstacle: copy.obstacle ?? obstacles.get(copy.data) }))
@@ -136,7 +136,11 @@ function findObstacle(view: ClusterView, copy: CopyOwner, isGivenUp = false): st
       view.records.owner.get(name) === copy.application && settings?.dataKeys?.includes(copy.data),
   )
   const isFormerPlace = view.units.has(copy.unit) && users.length === 0
-  if (mayRollBack && isFormerPlace) return `the update of ${copy.application}/ may still be rolled back`
+  // A rollback returns to the machine that the unit's record names. Without a record, any copy may be the one.
+  const recorded = view.records.unitData.get(copy.unit)?.former?.filter(({ data }) => data === copy.data) ?? []
+  const mayReturnHere = recorded.length === 0 || recorded.some(({ machine }) => machine === copy.machineId)
+  if (mayRollBack && isFormerPlace && mayReturnHere)
+    return `the update of ${copy.application}/ may still be rolled back`
   for (const name of view.units.has(copy.unit) ? [copy.unit] : users.map((user) => user.name)) {
     const doubt = findDoubt(view, name)
     if (doubt !== undefined) return `it may be the only good copy of ${name}, because ${doubt}`
@@ -294,10 +298,11 @@ async function findPlacesInUse({ registry }: ApiContext, view: ClusterView, sign
 async function forgetCopies(
   { registry, readView }: ApiContext,
   machine: string,
-  asked: readonly string[],
+  entries: readonly InventoryEntry[],
   left: readonly StoredCopy[],
   signal: AbortSignal,
 ): Promise<void> {
+  const asked = entries.map(({ place }) => dataKey(place))
   const isGone = (data: string, kind: StoredCopy['kind'] = 'place'): boolean =>
     asked.includes(data) && !left.some((copy) => copy.data === data && copy.kind === kind)
   const { units, records } = await readView(1, signal)
@@ -322,7 +327,9 @@ async function forgetCopies(
     records.dataInventory.get(machine)?.entries.flatMap(({ place, hadFiles }) => (hadFiles ? dataKey(place) : [])),
   )
   for (const [job, { set }] of records.backup) {
-    const data = set.places.map(({ place }) => dataKey(place))
+    // The units may have changed their data directories since they left the copy.
+    const listed = entries.filter(({ unit = '' }) => set.units.includes(unit))
+    const data = [...set.places, ...listed].map(({ place }) => dataKey(place))
     if (!data.some((each) => asked.includes(each))) continue
     const isOver = (kind: string): boolean =>
       kind === 'before-restore'
