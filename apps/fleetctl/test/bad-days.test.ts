@@ -163,6 +163,21 @@ it.each([
   await until(() => !isStaged())
 })
 
+it('a failed deletion of a download is tried again', async () => {
+  const { cluster, world } = await openShop()
+  const { jobs } = cluster.machine(2).backups
+  let attempts = 0
+  const failOnce = async (): Promise<void> => {
+    attempts += 1
+    if (attempts === 1) throw new Error('EIO: i/o error')
+  }
+  await cluster.powerOff(2)
+  Object.assign(jobs, { discardStaging: failOnce })
+  await cluster.powerOn(2)
+  await advance(world, 200_000)
+  expect(attempts).toBe(2)
+})
+
 it('after a failure in the swap at the home, the unit stays stopped and destroy is refused until a restore succeeds', async () => {
   const { world, run, succeed, served } = await openShop()
   cutPowerInSwap(1, 'EIO: i/o error')

@@ -80,6 +80,7 @@ const silentRepository: DataFailure = {
   hint: 'check RESTIC_REPOSITORY, and that the machine can reach the repository',
 }
 const secretRetryMs = 1000
+const discardRetryMs = 60_000
 /** A run tells of its pause through a file, which is read this often while the run may need a step. */
 const pausePollMs = 500
 /** A run writes its result before it deletes old snapshots, which may take long. */
@@ -92,7 +93,7 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
   const tracked = new Map<string, Tracked>()
   /** For each set, the time of the restore whose left copy this fleetd has inspected. */
   const inspected = new Map<string, number>()
-  /** The jobs that had a transfer at the last deletion of staged copies; `undefined` before the first deletion. */
+  /** The jobs that had a transfer at the last deletion of staged copies; `undefined` if a deletion is due. */
   let sparedJobs: string | undefined
   observed.onChange(({ keys, resync }, { records }) => {
     const matters = resync || keys.some(({ kind }) => kind === 'backup' || kind === 'target')
@@ -308,7 +309,13 @@ export function createDataTasks(context: AgentContext, readHealth: ReadUnitHealt
     const jobs = [...view.records.backup].flatMap(([job, { transfer }]) => (isTransferring(transfer) ? job : []))
     if (sparedJobs === jobs.join()) return
     sparedJobs = jobs.join()
-    dataJobs?.discardStaging(jobs, signal).catch((error: unknown) => signal.aborted || events.publishFailed(error))
+    dataJobs?.discardStaging(jobs, signal).catch(async (error: unknown) => {
+      if (signal.aborted) return
+      events.publishFailed(error)
+      await clock.sleep(discardRetryMs, signal)
+      sparedJobs = undefined
+      trigger.notify()
+    })
   }
 
   async function publish(job: string, state: Tracked, report: DataReport, signal: AbortSignal): Promise<void> {
