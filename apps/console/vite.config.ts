@@ -17,9 +17,9 @@ const withoutOpenApiTexts: Plugin = {
     filter: { id: /fleet-api\/src\/[\w-]*(?:schema|routes)\.ts$/ },
     handler: (code) =>
       code
-        .replace(/(withOpenApiDescription\(\s*|\bsummary: )(?:'[^'\\\n]*'|"[^"\\\n]*")(?=,)/g, "$1''")
+        .replace(/(withOpenApiDescription\(\s*|\bsummary: )(['"])(?:\\.|(?!\2)[^\\\n])*\2(?=,)/g, "$1''")
         // The description of a parameter or a field is the last argument. Messages for clients begin in lower case.
-        .replace(/([,(]\s*)(['"])(?:[A-Z][a-z]* |true: )(?:(?!\2)[^\\\n])*\2(?=,?\s*\))/g, "$1''"),
+        .replace(/([,(]\s*)(['"])(?:[A-Z][a-z]*[ ,:]|true: )(?:\\.|(?!\2)[^\\\n])*\2(?=,?\s*\))/g, "$1''"),
   },
 }
 
