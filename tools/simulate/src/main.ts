@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { setFlagsFromString } from 'node:v8'
 import { dataBugs, type Mutation, operatorBugs, replicationBugs, rolloutBugs } from '@cluster/mutation'
-import { nearestWord } from '@cluster/prelude'
+import { messageOf, nearestWord } from '@cluster/prelude'
 import { bundleSimulation } from './bundle.ts'
 import { drawScript } from './operator/draw-script.ts'
 import { parseScript, scriptLines } from './operator/script.ts'
@@ -31,22 +31,31 @@ const print = (line: string): void => {
   process.stdout.write(`${line}\n`)
 }
 
-const { values } = parseArgs({
-  options: {
-    seeds: { type: 'string' },
-    minutes: { type: 'string' },
-    from: { type: 'string', default: '1' },
-    seed: { type: 'string' },
-    workers: { type: 'string', default: String(availableParallelism()) },
-    plant: { type: 'string' },
-    rollouts: { type: 'boolean', default: false },
-    operator: { type: 'boolean', default: false },
-    script: { type: 'string' },
-    find: { type: 'string' },
-    list: { type: 'boolean', default: false },
-    help: { type: 'boolean', short: 'h', default: false },
-  },
-})
+const options = {
+  seeds: { type: 'string' },
+  minutes: { type: 'string' },
+  from: { type: 'string', default: '1' },
+  seed: { type: 'string' },
+  workers: { type: 'string', default: String(availableParallelism()) },
+  plant: { type: 'string' },
+  rollouts: { type: 'boolean', default: false },
+  operator: { type: 'boolean', default: false },
+  script: { type: 'string' },
+  find: { type: 'string' },
+  list: { type: 'boolean', default: false },
+  help: { type: 'boolean', short: 'h', default: false },
+} as const
+
+function parseFlags() {
+  try {
+    return parseArgs({ options }).values
+  } catch (error) {
+    refuse(messageOf(error))
+    process.exit()
+  }
+}
+
+const values = parseFlags()
 const numbers = [
   values.seeds ?? (values.seed === undefined ? '2000' : '1'),
   values.minutes ?? '1',
