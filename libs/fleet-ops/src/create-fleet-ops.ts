@@ -1,7 +1,7 @@
 /** Implements `FleetOps` on a client of the API. */
 
 import type { FleetBackup, FleetClient } from '@cluster/fleet-api'
-import { assert, systemClock } from '@cluster/prelude'
+import { assert, isPromiseLike, systemClock } from '@cluster/prelude'
 import { hashOptions, withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import { toOpsError } from './api-errors.ts'
 import { createApplicationMethods } from './applications/application-methods.ts'
@@ -315,7 +315,7 @@ async function* waitFor({ context, name, timeoutMs }: Call, condition: WaitCondi
   const check = (_: string, status: UnitWithStates) => {
     const answer: unknown = holds(status)
     // A promise is truthy, so it would end the wait at once.
-    if (answer instanceof Promise)
+    if (isPromiseLike(answer))
       throw new FleetOpsError('fleet-ops/invalid-argument', 'condition must return true or false, not a promise')
     return { isDone: Boolean(answer) }
   }

@@ -2,7 +2,7 @@
  * Wraps an application's state machine, and keeps the member list beside it. The first byte of each command says which
  * of the two it is for, and the first part of each snapshot is the list. Format: docs/formats/entry.md.
  */
-import { assert } from '@cluster/prelude'
+import { assert, isPromiseLike } from '@cluster/prelude'
 import { ReplicaError } from './errors.ts'
 import type { InitialMember } from './founding.ts'
 import type { MembershipStore } from './member-changes.ts'
@@ -68,9 +68,7 @@ export const commandEnvelopeCodec: ZeroCopyCommandCodec<CommandEnvelope> = {
 
 /** The rest of an asynchronous `apply` would run between other commands, in an order that differs between members. */
 function refusePromise<Outcome>(outcome: Outcome): Outcome {
-  const isPromise =
-    typeof outcome === 'object' && outcome !== null && 'then' in outcome && typeof outcome.then === 'function'
-  if (!isPromise) return outcome
+  if (!isPromiseLike(outcome)) return outcome
   throw new ReplicaError('replica/invalid-argument', 'options.machine.apply has returned a promise', {
     hint: 'make apply synchronous, and do asynchronous work before propose or after it',
   })

@@ -1,5 +1,5 @@
 /** Checks the arguments of the entry points, and guards the planner against failures of the caller's rules. */
-import { nearestWord } from '@cluster/prelude'
+import { isPromiseLike, nearestWord } from '@cluster/prelude'
 import { SchedulerError } from './errors.ts'
 import type { ClusterState, Machine, Unit } from './model.ts'
 import { defaultPolicy, fleetPolicy, type Policy } from './policy.ts'
@@ -102,7 +102,7 @@ const withoutOthers = ({ unit, machine }: Candidate): Candidate => ({
 
 function valueText(value: unknown): string {
   if (typeof value === 'string') return `“${value}”`
-  if (isObject(value) && 'then' in value) return 'a promise'
+  if (isPromiseLike(value)) return 'a promise'
   if (typeof value === 'function') return 'a function'
   return isObject(value) ? (Array.isArray(value) ? 'an array' : 'an object') : String(value)
 }

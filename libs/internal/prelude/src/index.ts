@@ -50,6 +50,7 @@ export {
   silentMeter,
 } from './ports.ts'
 export { programVersion } from './program-version.ts'
+export { isPromiseLike } from './promise-like.ts'
 export { type Err, err, map, type Ok, ok, type Result, tryOrUndefined, valueOr } from './result.ts'
 export { seededRandom } from './seeded-random.ts'
 export { coalesceCalls, createKeyedSerialQueue, createSerialQueue } from './serial-queue.ts'

@@ -1,5 +1,6 @@
 /** Plans a rebalance: the most even layout that a limited number of moves can reach without breaking a rule. */
 
+import { isPromiseLike } from '@cluster/prelude'
 import { SchedulerError } from '../errors.ts'
 import { type ClusterModel, createClusterModel, type Rules } from '../indexes/cluster-model.ts'
 import { buildUnitEntriesYielding } from '../indexes/prepare-units.ts'
@@ -83,7 +84,7 @@ export function* planRebalanceYielding<UnitData = unknown, MachineData = unknown
   const mayMove = (unit: Unit): boolean => {
     // The model hands back only units that it was given.
     const answer: unknown = isMovable(unit as Unit<UnitData>)
-    if (typeof Object(answer).then === 'function') throw refuse(`isMovable returned a promise for ${unit.name}`)
+    if (isPromiseLike(answer)) throw refuse(`isMovable returned a promise for ${unit.name}`)
     return Boolean(answer)
   }
   const first = yield* prepareSearch(state, rules, mayMove)

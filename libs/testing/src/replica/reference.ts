@@ -3,7 +3,7 @@
  * restored. Every member must have its outcome and its state after every command.
  */
 import { inspect, isDeepStrictEqual } from 'node:util'
-import { describeError } from '@cluster/prelude'
+import { describeError, isPromiseLike } from '@cluster/prelude'
 import type { Codec, StateMachine } from '@cluster/replica'
 import type { Finding } from './simulation-error.ts'
 
@@ -54,9 +54,9 @@ export function createReference<Command, Outcome, Machine>(options: ReferenceOpt
     )
     const hint = 'make check synchronous, and throw if the invariant does not hold'
     if (answer === false) fail({ message: `check returned false after ${entry}`, hint })
-    if (!(answer instanceof Promise)) return
+    if (!isPromiseLike(answer)) return
     // The finding reports the mistake. An unhandled rejection would end the process first.
-    answer.catch(() => undefined)
+    answer.then(undefined, () => undefined)
     fail({ message: `check returned a promise after ${entry}`, hint })
   }
 
