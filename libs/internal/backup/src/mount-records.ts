@@ -63,7 +63,7 @@ const recordBytesMax = 8192
 function readRecords({ mount, excludes }: MountRecords, directory: string) {
   using opened = ifPresent(() => openDirectory(directory))
   const isRestored = (path: string): boolean =>
-    (mount === '.' || isPathWithin(path, mount)) && !excludes.some((each) => isPathWithin(path, each))
+    isPathWithin(path, mount) && !excludes.some((each) => isPathWithin(path, each))
   return (opened === undefined ? [] : readdirSync(opened.pinned)).flatMap((name) => {
     if (!name.endsWith('.record') || !inspect(join(directory, name))?.isFile()) return []
     using file = openPlace(join(directory, name))

@@ -193,7 +193,7 @@ function findNestedPaths(
     .filter(({ path }) => isQuadletFile(path))
     .flatMap((service) =>
       [...new Set(localPathsOf(service, place))].flatMap((inner) => {
-        const outer = writable.find((each) => each !== inner && (each === '.' || isPathWithin(inner, each)))
+        const outer = writable.find((each) => each !== inner && isPathWithin(inner, each))
         if (outer === undefined) return []
         const mount = outer === '.' ? 'the whole directory' : `./${outer}`
         const { path, line } = findSourceLine(set.files, service.path, inner)

@@ -169,7 +169,7 @@ function withFileSet(draft: Draft, data: readonly string[], context: UnitContext
 /** Owners and modes are left out, because they depend on the unit's `User=`. */
 function seedLineOf(mount: string, seeds: readonly (readonly [string, LocalFile])[]): string {
   const files = seeds.flatMap(([path, file]) =>
-    file.kind === 'file' && (mount === '.' || isPathWithin(path, mount)) ? [[path, sha256Hex(file.bytes)]] : [],
+    file.kind === 'file' && isPathWithin(path, mount) ? [[path, sha256Hex(file.bytes)]] : [],
   )
   const hashOf = (value: unknown): string => sha256Hex(new TextEncoder().encode(JSON.stringify(value))).slice(0, 16)
   return `${seedKey}=${hashOf(mount)} ${hashOf(files)}`
@@ -182,7 +182,7 @@ function warnOfHiddenWrites(
   data: readonly string[],
   { tree, lineOf }: FileContext,
 ): readonly SourceProblem[] {
-  const outer = data.find((each) => each === '.' || isPathWithin(path, each))
+  const outer = data.find((each) => isPathWithin(path, each))
   if (outer === undefined || data.includes(path) || tree.get(path)?.kind !== 'directory') return []
   const mount = outer === '.' ? 'the whole directory' : `./${outer}`
   const message = `the mount of ./${path} shows the submitted files, not what a container writes through ${mount}`
