@@ -161,7 +161,7 @@ describe('the addresses', () => {
   it('need the name server of the edge machine, while another machine without one gets only a note', async () => {
     const { cluster, world, run } = await openWithEdge()
     const setNameServers = async (...all: readonly boolean[]) => {
-      for (const [at, hasNameServer] of all.entries()) cluster.machine(at).fleet().reconfigure({ hasNameServer })
+      for (const [at, resolvesNames] of all.entries()) cluster.machine(at).fleet().reconfigure({ resolvesNames })
       await advance(world)
     }
     await setNameServers(true, true, true)

@@ -6,7 +6,7 @@ import type { Kv } from '@cluster/kv'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude'
 import type { DbusUnitManager } from '@cluster/systemd'
 import { watchMemoryPressure } from './memory-pressure.ts'
-import { watchNameServerLink } from './name-server-link.ts'
+import { watchNameResolution } from './name-resolution.ts'
 import { probeOverlay } from './overlay-prober.ts'
 
 type Parts = { readonly fleet: Fleet; readonly kv: Kv; readonly fleetPrefix: string; readonly units: DbusUnitManager }
@@ -23,12 +23,12 @@ export async function runObservers({ fleet, kv, fleetPrefix, units: { readUsage 
       { read, readUsage, clock, onChange: (memoryPressure) => fleet.reconfigure({ memoryPressure }) },
       signal,
     ),
-    watchNameServerLink(
+    watchNameResolution(
       {
         read,
         clock,
         addressesOf,
-        onChange: (hasNameServer) => fleet.reconfigure({ hasNameServer }),
+        onChange: (resolvesNames) => fleet.reconfigure({ resolvesNames }),
       },
       signal,
     ),

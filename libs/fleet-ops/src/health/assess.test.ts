@@ -86,7 +86,7 @@ const runsOn = (machineId: string, line: string, machine: object, targetState = 
   const options = parseUnitOptions(`[Unit]\nDescription=a.cluster.internal\n[Service]\n${line}\n`)
   return { machine, facts: { units: [{ ...unit, options, targetState }], states: [unit] } }
 }
-const [usesName, noNames] = ['Environment=DB=db.cluster.internal', { hasNameServer: false }]
+const [usesName, noNames] = ['Environment=DB=db.cluster.internal', { resolvesNames: false }]
 const conflict = (more: object): Difference => ({
   store: { conflicts: [{ machine: 'm2', peerUrl: 'https://10.0.1.2:2380', ...more }] },
 })

@@ -6,7 +6,7 @@ import type { ClusterProblem } from './problem.ts'
 import { machineProblem } from './problem-text.ts'
 
 const machinesWithoutNames = ({ knownMachines }: ClusterFacts): readonly string[] =>
-  knownMachines.flatMap(({ id, hasNameServer }) => (hasNameServer === false ? id : []))
+  knownMachines.flatMap(({ id, resolvesNames }) => (resolvesNames === false ? id : []))
 
 /** Machines that run a unit whose text has one of the cluster's names, as that of the edge has, and cannot resolve it. */
 export function nameServerProblems(facts: ClusterFacts): readonly ClusterProblem[] {
@@ -29,7 +29,7 @@ export function nameServerProblems(facts: ClusterFacts): readonly ClusterProblem
 /** A unit may also have a name in a file or a secret, or may move to such a machine later. */
 export function nameServerNotes(facts: ClusterFacts): readonly string[] {
   const lacking = machinesWithoutNames(facts)
-  if (lacking.length === 0 || !facts.knownMachines.some(({ hasNameServer }) => hasNameServer)) return []
+  if (lacking.length === 0 || !facts.knownMachines.some(({ resolvesNames }) => resolvesNames)) return []
   return [
     `names: no name server on ${joinTruncated(lacking, 3)}, unlike on other machines; run there: fleetctl names setup`,
   ]

@@ -449,7 +449,7 @@ export const knownMachine = wireObject({
     optionalBoolean,
     'An agent that has not reconnected since the store was restored; its units wait',
   ),
-  hasNameServer: withOpenApiDescription('Whether it resolves cluster.internal; absent if unknown', optionalBoolean),
+  resolvesNames: withOpenApiDescription('Whether it resolves cluster.internal; absent if unknown', optionalBoolean),
   isEngineDisabled: withWireName('engineDisabled', optionalBoolean, 'A member with disable_engine'),
   leftovers: withOpenApiDescription(
     'The first ten services that have ended on the machine, but have left processes running',

@@ -91,7 +91,7 @@ export type FleetMachine = {
   /** Published for `fleetctl status`. */
   readonly memoryPressure?: MemoryPressure | undefined
   /** Published for `fleetctl status`. */
-  readonly hasNameServer?: boolean | undefined
+  readonly resolvesNames?: boolean | undefined
   /** Published, so that fleetctl accepts it as the machine's name. */
   readonly hostName?: string | undefined
   readonly metadata: Readonly<Record<string, string>>
@@ -351,7 +351,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const registration = createRegistration({
     ...shared,
     machine: () => {
-      const { publicIp, overlayNeedsIpv4, overlay, memoryPressure, hasNameServer, metadata, hostName, capacity } =
+      const { publicIp, overlayNeedsIpv4, overlay, memoryPressure, resolvesNames, metadata, hostName, capacity } =
         machine()
       const abilities = { engineDisabled, isAgent, seesSlice: seesSlice || undefined }
       return {
@@ -360,7 +360,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
         overlayNeedsIpv4,
         overlay,
         memoryPressure,
-        hasNameServer,
+        resolvesNames,
         metadata,
         version,
         clusterVersion: engineVersion,

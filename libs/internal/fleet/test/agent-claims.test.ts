@@ -56,7 +56,7 @@ const machine = {
     recipient clusterVersion fault.cause fault.isLasting`,
   shown: `version agent overlayNeedsIpv4 unreached.member unreached.port fault.detail memoryPressure.largest.bytes
     memoryPressure.largest.unit overlay.subnet overlay.unreached.port overlay.unreached.size overlay.unreached.subnet
-    hasNameServer overlay.blockingChain leftovers.unit leftovers.processes.pid leftovers.processes.program`,
+    resolvesNames overlay.blockingChain leftovers.unit leftovers.processes.pid leftovers.processes.program`,
 }
 const running = { loadState: 'loaded', activeState: 'active', subState: 'running', report: { ports: { auto: 20_000 } } }
 

@@ -66,7 +66,7 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       fault: live?.fault,
       leftovers: live?.leftovers,
       memoryPressure: live?.memoryPressure,
-      hasNameServer: live?.hasNameServer,
+      resolvesNames: live?.resolvesNames,
       overlay: live?.overlay,
       bootId: live?.bootId,
       state: stateOf(),

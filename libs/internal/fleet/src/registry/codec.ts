@@ -81,8 +81,8 @@ export type MachineObject = {
   readonly fault?: MachineFault | undefined
   readonly leftovers?: readonly Leftover[] | undefined
   readonly memoryPressure?: MemoryPressure | undefined
-  /** Whether `fleet-dns.socket` is active. Absent if its fleetd does not say. */
-  readonly hasNameServer?: boolean | undefined
+  /** Whether the machine resolves the names of the cluster. Absent if its fleetd does not say. */
+  readonly resolvesNames?: boolean | undefined
   readonly overlay?: MachineOverlay | undefined
   /** The machine is shutting down. `announced`: it gets no new units. `draining`: its units move away, too. */
   readonly shutdown?: 'announced' | 'draining' | undefined
@@ -239,7 +239,7 @@ export const encodeMachine = (machine: MachineObject): string =>
     Fault: machine.fault,
     Leftovers: machine.leftovers,
     MemoryPressure: machine.memoryPressure,
-    HasNameServer: machine.hasNameServer,
+    ResolvesNames: machine.resolvesNames,
     Overlay: machine.overlay,
     ClusterVersion: machine.clusterVersion,
     Capacity: machine.capacity,
@@ -297,7 +297,7 @@ export const machineSchema = caseInsensitiveObjectSchema({
   memoryPressure: absentIfInvalid(
     v.object({ largest: v.optional(v.object({ unit: sanitizedLineSchema, bytes: v.number() })) }),
   ),
-  hasNameServer: absentIfInvalid(v.boolean()),
+  resolvesNames: absentIfInvalid(v.boolean()),
   overlay: absentIfInvalid(
     v.object({
       subnet: subnetSchema,

@@ -1,6 +1,6 @@
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
-import { watchNameServerLink } from './name-server-link.ts'
+import { watchNameResolution } from './name-resolution.ts'
 
 it('each change of the link is published once, and an unreadable list is not a missing link', async () => {
   const [without, withLink] = ['    lo: 0 0\nno-fleet-dns: 0 0\n', '    lo: 0 0\nfleet-dns: 0 0\n']
@@ -8,7 +8,7 @@ it('each change of the link is published once, and an unreadable list is not a m
   const [clock, stop, changes] = [createManualClock(), new AbortController(), [] as unknown[]]
   const read = async (path: string) => (path === '/proc/net/dev' ? (readings.shift() ?? without) : '')
   const addressesOf = async () => ['169.254.53.53']
-  const watching = watchNameServerLink(
+  const watching = watchNameResolution(
     { read, addressesOf, onChange: (has) => void changes.push(has), clock },
     stop.signal,
   )
@@ -29,7 +29,7 @@ it('with the link, a lookup decides, whatever resolv.conf names, and one failure
     return ['169.254.53.53']
   }
   const onChange = (has: unknown) => void changes.push(has)
-  const watching = watchNameServerLink({ read, addressesOf, onChange, clock }, stop.signal)
+  const watching = watchNameResolution({ read, addressesOf, onChange, clock }, stop.signal)
   const after = async (ms: number, change: Partial<typeof machine>) => {
     Object.assign(machine, change)
     await clock.advance(ms)

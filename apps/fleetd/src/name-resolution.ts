@@ -5,12 +5,12 @@
 import { resolvConfPath, resolvesClusterNames } from '@cluster/dns'
 import type { Clock } from '@cluster/prelude'
 
-export type NameServerLinkOptions = {
+export type NameResolutionOptions = {
   /** The text of a file; `''` if it cannot be read. */
   readonly read: (path: string) => Promise<string>
   /** The addresses of a name, from the C library. Rejects if the name does not resolve. */
   readonly addressesOf: (name: string) => Promise<readonly string[]>
-  readonly onChange: (hasNameServer: boolean | undefined) => void
+  readonly onChange: (resolvesNames: boolean | undefined) => void
   readonly clock: Clock
 }
 
@@ -20,7 +20,7 @@ const lookUpEveryMs = 30_000
 const lookupTimeoutMs = 10_000
 
 /** Runs until the signal fires. A list of links that cannot be read gives `undefined`. */
-export async function watchNameServerLink(options: NameServerLinkOptions, signal: AbortSignal) {
+export async function watchNameResolution(options: NameResolutionOptions, signal: AbortSignal) {
   const { read, addressesOf, onChange, clock } = options
   let last: { readonly conf: string; readonly atMs: number; readonly resolves: boolean } | undefined
   // A lookup cannot be cancelled, and a silent server must not delay the shutdown.
@@ -43,8 +43,8 @@ export async function watchNameServerLink(options: NameServerLinkOptions, signal
     const links = await read('/proc/net/dev')
     const hasLink = links === '' ? undefined : /^ *fleet-dns:/m.test(links)
     if (hasLink !== true) last = undefined
-    const hasNameServer = hasLink && (await resolves())
-    if (hasNameServer !== before && !signal.aborted) onChange(hasNameServer)
-    before = hasNameServer
+    const resolvesNames = hasLink && (await resolves())
+    if (resolvesNames !== before && !signal.aborted) onChange(resolvesNames)
+    before = resolvesNames
   }
 }
