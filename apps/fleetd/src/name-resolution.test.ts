@@ -42,3 +42,21 @@ it('with the link, a lookup decides, whatever resolv.conf names, and one failure
   stop.abort()
   await watching
 })
+
+it('while "names setup" is under way, no lookup goes to the upstream server', async () => {
+  const [clock, stop, askedServers] = [createManualClock(), new AbortController(), [] as string[]]
+  const machine = { links: 'lo: 0 0\n', conf: 'nameserver 192.0.2.1\n' }
+  const read = async (path: string) => (path === '/proc/net/dev' ? machine.links : machine.conf)
+  const addressesOf = async () => {
+    askedServers.push(machine.conf)
+    return ['169.254.53.53']
+  }
+  const watching = watchNameResolution({ read, addressesOf, onChange: () => undefined, clock }, stop.signal)
+  for (const change of [{}, { links: 'fleet-dns: 0 0\n' }, { conf: 'nameserver 169.254.53.53\n' }]) {
+    Object.assign(machine, change)
+    await clock.advance(10_000)
+  }
+  stop.abort()
+  await watching
+  expect(askedServers).toEqual(['nameserver 169.254.53.53\n'])
+})

@@ -34,15 +34,19 @@ export async function watchNameResolution(options: NameResolutionOptions, signal
     const conf = await read(resolvConfPath)
     if (last?.conf === conf && clock.monotonicMs() - last.atMs < lookUpEveryMs) return last.resolves
     let result = await lookUp()
-    // One failure is no fault: systemd-resolved may be restarting, or "names setup" may be under way.
+    // One failure is no fault: systemd-resolved may be restarting.
     if (!result) result = await clock.sleep(checkEveryMs, signal).then(lookUp)
     last = { conf, atMs: clock.monotonicMs(), resolves: result }
     return result
   }
+  let hadLink: boolean | undefined
   for (let before: boolean | undefined; !signal.aborted; await clock.sleep(checkEveryMs, signal)) {
     const links = await read('/proc/net/dev')
     const hasLink = links === '' ? undefined : /^ *fleet-dns:/m.test(links)
     if (hasLink !== true) last = undefined
+    // "names setup" creates the link before it changes the resolver, so a lookup would now go to the upstream server.
+    else if (hadLink === false) last = { conf: await read(resolvConfPath), atMs: clock.monotonicMs(), resolves: true }
+    hadLink = hasLink
     const resolvesNames = hasLink && (await resolves())
     if (resolvesNames !== before && !signal.aborted) onChange(resolvesNames)
     before = resolvesNames
