@@ -3,7 +3,7 @@
  * a file that survives a power cut. The machines share one clock, so those files show any overlap.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { asksForEtcd } from '../src/etcd-for-members.ts'
 import { until } from '../src/until.ts'
 import { type GuideLab, openPackagedCluster } from './guide.ts'
@@ -69,6 +69,12 @@ beforeAll(async () => {
   await start('ledger', 'Restart=always', 'TimeoutStopSec=2')
 })
 afterAll(() => cluster?.[Symbol.asyncDispose]())
+beforeEach(({ onTestFailed }) =>
+  onTestFailed(async () => {
+    for (const machine of machines)
+      console.error(await cluster.sh(machine, 'journalctl -u fleetd -u ledger -n 25').catch(String))
+  }),
+)
 
 type Act = (machine: string) => Promise<unknown>
 const typing =
