@@ -74,9 +74,11 @@ beforeAll(async () => {
 }, 900_000)
 afterAll(() => cluster?.[Symbol.asyncDispose]())
 beforeEach(({ onTestFailed }) =>
-  onTestFailed(async () =>
-    console.error((await attempt(cluster, 'fleetctl status || true; journalctl -u fleetd -n 40')).output),
-  ),
+  onTestFailed(async () => {
+    console.error((await attempt(cluster, 'fleetctl status')).output)
+    for (const machine of ['m1', ...workers])
+      console.error((await attempt(cluster, "journalctl -u fleetd -u 'single@*' -n 30", machine)).output)
+  }),
 )
 
 it.each([
