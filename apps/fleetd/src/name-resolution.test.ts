@@ -4,7 +4,7 @@ import { watchNameResolution } from './name-resolution.ts'
 
 it('each change of the link is published once, and an unreadable list is not a missing link', async () => {
   const [without, withLink] = ['    lo: 0 0\nno-fleet-dns: 0 0\n', '    lo: 0 0\nfleet-dns: 0 0\n']
-  const readings = [without, without, withLink, withLink, '', without]
+  const readings = [withLink, withLink, without, without, '', without]
   const [clock, stop, changes] = [createManualClock(), new AbortController(), [] as unknown[]]
   const read = async (path: string) => (path === '/proc/net/dev' ? (readings.shift() ?? without) : '')
   const addressesOf = async () => ['169.254.53.53']
@@ -15,7 +15,7 @@ it('each change of the link is published once, and an unreadable list is not a m
   await clock.advance(60_000)
   stop.abort()
   await watching
-  expect(changes).toEqual([false, true, undefined, false])
+  expect(changes).toEqual([true, false, undefined, false])
 })
 
 it('with the link, a lookup decides, whatever resolv.conf names, and one failure does not count', async () => {
@@ -43,7 +43,7 @@ it('with the link, a lookup decides, whatever resolv.conf names, and one failure
   await watching
 })
 
-it('while "names setup" is under way, no lookup goes to the upstream server', async () => {
+it('while "names setup" is under way, no lookup goes to the upstream server, and the result is unknown', async () => {
   const [clock, stop, askedServers] = [createManualClock(), new AbortController(), [] as string[]]
   const machine = { links: 'lo: 0 0\n', conf: 'nameserver 192.0.2.1\n' }
   const read = async (path: string) => (path === '/proc/net/dev' ? machine.links : machine.conf)
@@ -51,7 +51,9 @@ it('while "names setup" is under way, no lookup goes to the upstream server', as
     askedServers.push(machine.conf)
     return ['169.254.53.53']
   }
-  const watching = watchNameResolution({ read, addressesOf, onChange: () => undefined, clock }, stop.signal)
+  const changes: unknown[] = []
+  const onChange = (resolves: unknown) => void changes.push(resolves)
+  const watching = watchNameResolution({ read, addressesOf, onChange, clock }, stop.signal)
   for (const change of [{}, { links: 'fleet-dns: 0 0\n' }, { conf: 'nameserver 169.254.53.53\n' }]) {
     Object.assign(machine, change)
     await clock.advance(10_000)
@@ -59,4 +61,5 @@ it('while "names setup" is under way, no lookup goes to the upstream server', as
   stop.abort()
   await watching
   expect(askedServers).toEqual(['nameserver 169.254.53.53\n'])
+  expect(changes).toEqual([false, undefined, true])
 })

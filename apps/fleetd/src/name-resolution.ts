@@ -19,10 +19,10 @@ const checkEveryMs = 3000
 const lookUpEveryMs = 30_000
 const lookupTimeoutMs = 10_000
 
-/** Runs until the signal fires. A list of links that cannot be read gives `undefined`. */
+/** Runs until the signal fires. It reports `undefined` if the links cannot be read, and before the first lookup. */
 export async function watchNameResolution(options: NameResolutionOptions, signal: AbortSignal) {
   const { read, addressesOf, onChange, clock } = options
-  let last: { readonly conf: string; readonly atMs: number; readonly resolves: boolean } | undefined
+  let last: { readonly conf: string; readonly atMs: number; readonly resolves?: boolean } | undefined
   // A lookup cannot be cancelled, and a silent server must not delay the shutdown.
   const lookUp = async (): Promise<boolean> =>
     !signal.aborted &&
@@ -30,7 +30,7 @@ export async function watchNameResolution(options: NameResolutionOptions, signal
       resolvesClusterNames(addressesOf).catch(() => false),
       clock.sleep(lookupTimeoutMs, signal).then(() => false),
     ]))
-  const resolves = async (): Promise<boolean> => {
+  const resolves = async (): Promise<boolean | undefined> => {
     const conf = await read(resolvConfPath)
     if (last?.conf === conf && clock.monotonicMs() - last.atMs < lookUpEveryMs) return last.resolves
     let result = await lookUp()
@@ -45,7 +45,7 @@ export async function watchNameResolution(options: NameResolutionOptions, signal
     const hasLink = links === '' ? undefined : /^ *fleet-dns:/m.test(links)
     if (hasLink !== true) last = undefined
     // "names setup" creates the link before it changes the resolver, so a lookup would now go to the upstream server.
-    else if (hadLink === false) last = { conf: await read(resolvConfPath), atMs: clock.monotonicMs(), resolves: true }
+    else if (hadLink === false) last = { conf: await read(resolvConfPath), atMs: clock.monotonicMs() }
     hadLink = hasLink
     const resolvesNames = hasLink && (await resolves())
     if (resolvesNames !== before && !signal.aborted) onChange(resolvesNames)
