@@ -140,6 +140,24 @@ it.each([false, true])(
   },
 )
 
+it('a second copy is a problem until its last data directory is removed, also if the unit has others by now', async () => {
+  const withData = (names: string) => database.replace('StateDirectory=shop', `StateDirectory=${names}`)
+  const { world, succeed, silence, host, home, troubles } = await openShop({ text: withData('shop logs') })
+  home.backups.disk.set('state:logs', 'lines')
+  await succeed('data backup db')
+  await silence()
+  host.isOn = false
+  await succeed('data restore --yes db m3')
+  await home.start()
+  world.files.set('shop/db.service', withData('other'))
+  await succeed('apply --yes --force shop/')
+  await advance(world, 10_000)
+  await succeed('data remove --yes state:shop m2')
+  expect(await troubles()).toMatchObject([{ code: 'diverged' }])
+  await succeed('data remove --yes state:logs m2')
+  expect(await troubles()).toEqual([])
+})
+
 it('the name of an application does not stand for the units of its backups', async () => {
   const { succeed } = await openShop()
   expect(await succeed('data restore --dry-run shop/')).toContain('db.service gets snapshot')

@@ -323,12 +323,11 @@ async function forgetCopies(
     if (isOver && !rest.former && home !== undefined)
       await swapDataRecord(keys, { key: 'home', unit, before: home, after: undefined }, signal)
   }
-  const remaining = new Set(
-    records.dataInventory.get(machine)?.entries.flatMap(({ place, hadFiles }) => (hadFiles ? dataKey(place) : [])),
-  )
+  const inventory = records.dataInventory.get(machine)?.entries ?? []
+  const remaining = new Set(inventory.flatMap(({ place, hadFiles }) => (hadFiles ? dataKey(place) : [])))
   for (const [job, { set }] of records.backup) {
     // The units may have changed their data directories since they left the copy.
-    const listed = entries.filter(({ unit = '' }) => set.units.includes(unit))
+    const listed = [...entries, ...inventory].filter(({ unit = '' }) => set.units.includes(unit))
     const data = [...set.places, ...listed].map(({ place }) => dataKey(place))
     if (!data.some((each) => asked.includes(each))) continue
     const isOver = (kind: string): boolean =>
