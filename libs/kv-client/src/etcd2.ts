@@ -221,6 +221,8 @@ function revisionOf(node: V2Node, endpoint: string): Revision {
 }
 
 function refused(answer: KeysError, endpoint: string): KvError {
-  const hint = answer.errorCode === unauthorized ? 'check user, password and the rights of the user' : undefined
+  // An access filter refuses with the same code, and gives its own reason as the cause.
+  const lacksCredentials = answer.errorCode === unauthorized && answer.cause === 'Insufficient credentials'
+  const hint = lacksCredentials ? 'check user, password and the rights of the user' : undefined
   return v2ErrorToKvError(endpoint, answer, hint)
 }

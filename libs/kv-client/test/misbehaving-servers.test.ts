@@ -167,6 +167,14 @@ describe('a server that refuses', () => {
     expect(await codeOf(kv.put('/a', 'x'))).toBe(code)
   })
 
+  it.each([
+    ['Insufficient credentials', expect.stringContaining('password')],
+    ['the unit is assigned to another machine', undefined],
+  ])('is answered with a hint at the password only if that may be the cause: %s', async (cause, hint) => {
+    const kv = connect([await listen(() => refusing(401, 110, 'The request requires user authentication', cause))])
+    await expect(kv.put('/a', 'x')).rejects.toMatchObject({ hint })
+  })
+
   it('is not asked to take what it cannot', async () => {
     const kv = connect([await listen(() => good())])
     expect(await codeOf(kv.put('/a', 'x'.repeat(10 * 1024 * 1024 + 1)))).toBe('kv/refused')
