@@ -165,12 +165,12 @@ describe('the addresses', () => {
       await advance(world)
     }
     await setNameServers(true, true, true)
-    expect(await run('status')).not.toContain('name server')
+    expect(await run('status')).not.toContain('resolve')
     await setNameServers(true, true, false)
-    expect(await run('status')).toMatch(/names: no name server on .*: fleetctl names setup/)
+    expect(await run('status')).toMatch(/names: .* do not resolve on .*: fleetctl names setup/)
     await setNameServers(false, false, false)
     const output = await run('status', 1)
-    expect(output).toMatch(/has no name server, .* edge\.service\n.*fleetctl names setup/)
+    expect(output).toMatch(/does not resolve the cluster's names, .* edge\.service\n.*fleetctl names setup/)
     expect(output).not.toContain('unlike')
   })
 

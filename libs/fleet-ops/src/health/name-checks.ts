@@ -1,4 +1,4 @@
-/** The checks of machines without the cluster's name server. Names may be set up on only some machines on purpose. Pure. */
+/** The checks of machines that do not resolve the cluster's names. Names may be set up on only some machines on purpose. Pure. */
 import { namesHostIn } from '@cluster/unit-file/internal'
 import { joinTruncated } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
@@ -31,6 +31,6 @@ export function nameServerNotes(facts: ClusterFacts): readonly string[] {
   const lacking = machinesWithoutNames(facts)
   if (lacking.length === 0 || !facts.knownMachines.some(({ resolvesNames }) => resolvesNames)) return []
   return [
-    `names: no name server on ${joinTruncated(lacking, 3)}, unlike on other machines; run there: fleetctl names setup`,
+    `names: the cluster's names do not resolve on ${joinTruncated(lacking, 3)}, unlike on other machines; run there: fleetctl names setup`,
   ]
 }

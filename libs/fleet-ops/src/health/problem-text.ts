@@ -280,7 +280,7 @@ export const machineProblem = renderedBy((found: MachineFinding) => {
       return problemText('machine', `${id} is under memory pressure: its processes stall`, fleetctl('top'), ...culprit)
     }
     case 'no-name-server': {
-      const message = `${id} has no name server, so the cluster's names do not resolve for ${joinTruncated(found.units, 3)}`
+      const message = `${id} does not resolve the cluster's names, which are needed by ${joinTruncated(found.units, 3)}`
       return problemText('machine', message, { text: `on ${id}`, command: 'fleetctl names setup' })
     }
     case 'leftover': {
