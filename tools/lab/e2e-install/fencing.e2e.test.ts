@@ -217,7 +217,7 @@ it.skipIf(asksForEtcd(process.env))(
   'after a mistaken recovery on one member, a restart of another moves no machine to the recovered store',
   async () => {
     await placeOn('m4')
-    const { length } = await readRuns('ledger', ['m4'])
+    const since = `--since @${Date.now() / 1000}`
     await cluster.lab.cut('m3')
     await untilStatus(/failure tolerance/)
     await cluster.sh('m3', 'fleetctl cluster recover --yes')
@@ -229,8 +229,10 @@ it.skipIf(asksForEtcd(process.env))(
     )
     await untilStatus(/3 machines/)
     await untilRunning('ledger', ['m4'])
-    expect(await cluster.sh('m1', 'journalctl -u fleetd -S -30s')).not.toContain('using the other members')
+    expect(await cluster.sh('m1', `journalctl -u fleetd ${since}`)).not.toContain('using the other members')
     expect(await cluster.sh('m4', 'cat /var/lib/fleet/trust/store-history')).not.toContain('"generation":1')
-    expect(await readRuns('ledger', ['m4'])).toHaveLength(length)
+    // The recovered store assigns the unit to m3. The original store has no quorum while m2 restarts, so whether the
+    // unit is fenced meanwhile depends on the speed of the host.
+    expect(await cluster.sh('m4', `journalctl -u fleetd ${since}`)).not.toContain('unit unloaded unit=ledger.service')
   },
 )
