@@ -1,6 +1,7 @@
 /** `Backup=` and the keys that go with it. docs/reference/backups.md describes them. */
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedWordSyntax, wordsUntilError } from '../syntax/words.ts'
+import { memoizeByText } from './memoize-by-text.ts'
 import { serviceValues } from './read-options.ts'
 import { type FleetSettingKey, readSettingValues } from './settings.ts'
 import { expandUnitSpecifiers } from './unit-specifiers.ts'
@@ -22,7 +23,7 @@ export type BackupSettings = {
 }
 
 /** Reads a unit's backup settings. Invalid values are ignored. */
-export function readBackupSettings(unitName: string, options: readonly UnitOption[]): BackupSettings {
+export const readBackupSettings = memoizeByText((unitName, options): BackupSettings => {
   const all = <Key extends Extract<FleetSettingKey, `Backup${string}`>>(key: Key) =>
     readSettingValues(unitName, options, key).flatMap(({ value }) => (value === undefined ? [] : [value]))
   const keep = all('BackupKeep').length > 0 ? all('BackupKeep') : ['7d', '4w', '6m']
@@ -39,7 +40,7 @@ export function readBackupSettings(unitName: string, options: readonly UnitOptio
     excludes: all('BackupExclude'),
     pauseMs: all('BackupPauseSec').at(-1) ?? defaultPauseMs,
   }
-}
+})
 
 /** The commands with which a unit creates a named volume, such as that of a Quadlet `.volume` file. */
 export const readVolumeCreation = (unitName: string, options: readonly UnitOption[]) =>

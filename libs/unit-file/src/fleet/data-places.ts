@@ -5,6 +5,7 @@ import { mayRunContainers } from '../values/container-run.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
 import { matchGlob } from './go-glob.ts'
 import { canHoldData, findLocalData, type LocalData } from './local-data.ts'
+import { memoizeByText } from './memoize-by-text.ts'
 import { joinContinuationLines, serviceValues } from './read-options.ts'
 import { readRequirements } from './requirements.ts'
 import { readFleetSettings } from './settings.ts'
@@ -87,7 +88,7 @@ const keysOfRoot =
  * The `dataKey` of each path that root resolves for a unit, as far as its text shows: its data, the paths of settings such
  * as `EnvironmentFile=`, and those in the commands of a container client or with the prefix `+` or `!`.
  */
-export function findKeysFollowedByRoot(unitName: string, options: readonly UnitOption[]): readonly string[] {
+export const findKeysFollowedByRoot = memoizeByText((unitName, options): readonly string[] => {
   const variables = readVariables(options)
   const paths = options.flatMap(({ name, value }) => {
     const text = expandKnownSpecifiers(unitName, variables.expand(joinContinuationLines(value)))
@@ -98,7 +99,7 @@ export function findKeysFollowedByRoot(unitName: string, options: readonly UnitO
   })
   const { keys } = resolveData(unitName, options, findLocalData(options))
   return [...new Set([...keys, ...paths.map((path) => dataKey({ kind: 'path', path: normalize(path) }))])]
-}
+})
 
 /** The name of unnamed data, from its path or variable. It is a valid word of `BackupExclude=`. */
 export const unnamedDataName = (word: string): string =>

@@ -2,7 +2,6 @@
  * What a unit is, as its text says: its role, its data, its containers and its ports. The text stays the only truth, and
  * other packages ask this description instead of reading [Service] or a container's command line themselves.
  */
-import { getOrCreate } from '@cluster/prelude'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { findContainerRunCommands, mayRunContainers } from '../values/container-run.ts'
 import { parseBoolean } from '../values/scalars.ts'
@@ -11,6 +10,7 @@ import { findFixedContainerNames } from './container-names.ts'
 import { type ResolvedData, resolveData } from './data-places.ts'
 import { type DataPolicy, dataPolicyOf } from './data-policy.ts'
 import { findLocalData, type LocalData } from './local-data.ts'
+import { hasSpecifier, memoizeByText } from './memoize-by-text.ts'
 import { findPublishedPorts } from './published-ports.ts'
 import { readRequirements } from './requirements.ts'
 import { readSettingValues } from './settings.ts'
@@ -84,24 +84,19 @@ export type UnitTraits = TextTraits & {
 
 type Options = readonly UnitOption[]
 
-/** `byName` is absent if all units with the text have the same traits. */
-type Described = { readonly nameless: UnitTraits; readonly byName: Map<string, UnitTraits> | undefined }
-
-const described = new WeakMap<Options, Described>()
+/** Only the names of data and of containers, and published ports, have specifiers expanded. */
+const traitsOf = memoizeByText(
+  readTraits,
+  (options) =>
+    options.some(hasSpecifier) &&
+    (startCommandsOf(options).some(mayRunContainers) || findLocalData(options).length > 0),
+)
 
 /** Describes a unit. The result is computed once for each list of options, which must not change afterwards. */
 export function describeUnit(unit: { readonly name: string; readonly options: Options }): UnitTraits
 export function describeUnit(text: { readonly options: Options }): TextTraits
 export function describeUnit({ name, options }: { readonly name?: string; readonly options: Options }): UnitTraits {
-  const { nameless, byName } = getOrCreate(described, options, () => {
-    const nameless = readTraits('', options)
-    const namesThings = nameless.data.declared.length > 0 || startCommandsOf(options).some(mayRunContainers)
-    const usesName = namesThings && options.some(({ value }) => value.includes('%'))
-    return { nameless, byName: usesName ? new Map() : undefined }
-  })
-  return name === undefined || byName === undefined
-    ? nameless
-    : getOrCreate(byName, name, () => readTraits(name, options))
+  return traitsOf(name ?? '', options)
 }
 
 /**

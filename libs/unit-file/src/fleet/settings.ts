@@ -10,6 +10,7 @@ import { parseBoolean, parseSize, parseTimeSpan } from '../values/scalars.ts'
 import { findDomainPort, parseDomain, type UnitDomain } from './domain.ts'
 import { checkFleetUnitName } from './fleet-name.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
+import { hasSpecifier, memoizeByText } from './memoize-by-text.ts'
 import { joinContinuationLines } from './read-options.ts'
 import { hashOptions } from './unit-hash.ts'
 
@@ -213,9 +214,13 @@ export function readSettingValues<Key extends FleetSettingKey>(
 
 /**
  * Reads a unit's settings. The last valid value of a key counts, and an empty value resets the key. Values for which
- * `checkRequirements` reports an error are ignored.
+ * `checkRequirements` reports an error are ignored. The list of options must not change afterwards.
  */
-export function readFleetSettings(unitName: string, options: readonly UnitOption[]): FleetSettings {
+export const readFleetSettings = memoizeByText(parseFleetSettings, (options) =>
+  options.some((option) => option.section === 'X-Fleet' && Object.hasOwn(keys, option.name) && hasSpecifier(option)),
+)
+
+function parseFleetSettings(unitName: string, options: readonly UnitOption[]): FleetSettings {
   const own = options.filter(({ section }) => section === 'X-Fleet')
   const present = new Set(own.map(({ name }) => name))
   const all = <Key extends FleetSettingKey>(key: Key): readonly ValueOf<Key>[] =>

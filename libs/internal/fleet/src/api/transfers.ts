@@ -21,7 +21,7 @@ import {
 } from '@cluster/rollout'
 import type { Policy } from '@cluster/scheduler'
 import { deriveConstraints } from '@cluster/scheduler/internal'
-import { dataKey, dataName, describeUnit, parseFleetName } from '@cluster/unit-file/internal'
+import { dataKey, dataName, describeUnit, parseFleetName, readOptionsOrEmpty } from '@cluster/unit-file/internal'
 import { nextCalendarTime } from '@cluster/unit-manager'
 import {
   backupSetOf,
@@ -64,7 +64,7 @@ export const startTransfer: RouteHandler<'startTransfer'> = async (context, call
     const leaving = isUpdating(stored.application?.state) ? leavingWriter(view, record, wanted) : undefined
     if (leaving !== undefined && !keepsUnitsStopped(record))
       return refuse({ kind: 'writer-leaving', application: record.set.application, writer: leaving })
-    const secret = secretOf(wanted.get(job)?.text ?? view.units.get(job)?.text ?? '')
+    const secret = secretOf(readOptionsOrEmpty(wanted.get(job)?.text ?? view.units.get(job)?.text ?? ''))
     if (secret === undefined) return refuse({ kind: 'no-backup', unit: name })
     const planned = planTransfer(view, context.policy, record, input)
     if (!planned.ok) return planned
@@ -262,7 +262,7 @@ export async function planInitialTransfers(
   const after = await registry.readViewWith(units, signal)
   const sinceMs = Math.floor(nowMs())
   const planned = jobs.flatMap(({ name: job, text }) => {
-    const [set, secret] = [backupSetOf(after, job, application), secretOf(text)]
+    const [set, secret] = [backupSetOf(after, job, application), secretOf(readOptionsOrEmpty(text))]
     const before = view.records.backup.get(job)?.transfer
     if (set === undefined || secret === undefined) return []
     if (!before?.isSurvey && set.writers.some((unit) => view.units.has(unit))) return []

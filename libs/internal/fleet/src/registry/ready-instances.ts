@@ -1,20 +1,14 @@
 /** `StartAfter=` names units and templates, and waits until each has a ready instance on any machine. Pure. */
 import { unitStatusOf } from '@cluster/fleet-api'
-import { getOrCreate } from '@cluster/prelude'
 import { groupOf, type NameInstance, nameOfUnit, unitsNeededBy } from '@cluster/rollout'
 import { readFleetSettings } from '@cluster/unit-file/internal'
 import type { ClusterView, RegistryUnit } from './cluster-view.ts'
 import type { UnitState } from './codec.ts'
 import type { NameTable } from './name-store.ts'
 
-const startAfterByUnit = new WeakMap<RegistryUnit, readonly string[]>()
-
-/** The names in a unit's `StartAfter=`. They are cached, because the leader asks for those of every unit. */
-export function startAfterOf(unit: RegistryUnit | undefined): readonly string[] {
-  if (unit === undefined) return []
-  const read = () => (unit.text.includes('StartAfter') ? readFleetSettings(unit.name, unit.options).startAfter : [])
-  return getOrCreate(startAfterByUnit, unit, read)
-}
+/** The names in a unit's `StartAfter=`. */
+export const startAfterOf = (unit: RegistryUnit | undefined): readonly string[] =>
+  unit === undefined ? [] : readFleetSettings(unit.name, unit.options).startAfter
 
 /** The units and templates that a job depends on; none for any other unit. */
 export const unitsNeededByJob = (unit: RegistryUnit | undefined): readonly string[] =>

@@ -1,5 +1,4 @@
 /** Which version of each secret holds, and which are in use. Pure. */
-import { getOrCreate } from '@cluster/prelude'
 import type { StoredApplication } from '@cluster/rollout'
 import { activeRecords, revisionSecrets, secretsOfCause, wantedRevision } from '@cluster/rollout'
 import { readFleetSettings } from '@cluster/unit-file/internal'
@@ -84,13 +83,11 @@ export type SecretUse = { readonly unit: string; readonly name: string; readonly
 /** The secrets that the units of each application name, also in the texts that global units have during an update. */
 export function secretsOfUnits({ units, unitTexts, records }: ClusterView): ReadonlyMap<string, readonly SecretUse[]> {
   const uses = new Map<string, SecretUse[]>()
-  // The instances of a template share its options.
-  const byOptions = new Map<object, ReturnType<typeof readFleetSettings>>()
   const note = (unit: string, stored: ReturnType<typeof unitTexts.get>): void => {
     const application = records.owner.get(unit)
     if (application === undefined || !stored?.text.includes('SecretSet')) return
     if (!uses.has(application)) uses.set(application, [])
-    const { secrets } = getOrCreate(byOptions, stored.options, () => readFleetSettings(unit, stored.options))
+    const { secrets } = readFleetSettings(unit, stored.options)
     uses.get(application)?.push(...secrets.map((each) => ({ unit, ...each })))
   }
   for (const [name, unit] of units) note(name, unit)

@@ -1,5 +1,6 @@
 /** Compares one group of an application with its revisions: which instances are outdated, changed, or have failed. */
 import { hasMetadata, hasRequiredLabels } from '@cluster/scheduler/internal'
+import { readFleetSettings } from '@cluster/unit-file/internal'
 import { type ApplicationContext, type GroupSpecs, unitsWithText } from './application-context.ts'
 import { crashesOf } from './crashes.ts'
 import { hasPassed, type Instance, isStopped, keepTimers, observeInstances, waitForInstance } from './instances.ts'
@@ -7,7 +8,7 @@ import type { UnitText } from './observation.ts'
 import type { GroupSpec } from './parsed-revision.ts'
 import { type WaitRule, waitByPhase } from './phases.ts'
 import type { Round } from './round.ts'
-import { expandedSettingsOf, isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
+import { isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
 
 /** The instances of a group in one revision, with their texts. It has none if the revision lacks the group. */
 const textsOf = (spec: GroupSpec | undefined): GroupSpec['instances'] => spec?.instances ?? new Map()
@@ -202,6 +203,6 @@ const isGoalStored = ({ cluster }: Round, { unitsToStart }: ApplicationContext, 
 export function isLeaving({ cluster }: Round, { unit, place, machine, hash }: Instance, text: UnitText): boolean {
   if (place !== 'global' || hash === text.hash) return false
   const { status, metadata, apiMetadata } = cluster.machine(machine)
-  const hasLabels = hasRequiredLabels(expandedSettingsOf(unit.name, text), { apiMetadata })
+  const hasLabels = hasRequiredLabels(readFleetSettings(unit.name, text.options), { apiMetadata })
   return status !== 'missing' && !(hasLabels && hasMetadata(requirementsOf(unit.name, text).metadata, metadata))
 }

@@ -19,8 +19,6 @@ import type { UnitText } from './observation.ts'
 
 type Options = readonly UnitOption[]
 
-const settings = new WeakMap<Options, FleetSettings>()
-const expandedSettings = new WeakMap<Options, Map<string, FleetSettings>>()
 const changes = new WeakMap<Options, WeakMap<Options, UnitTextChange>>()
 const rooms = new WeakMap<Options, string>()
 const requirements = new WeakMap<Options, Map<string, FleetRequirements>>()
@@ -32,8 +30,7 @@ export function parseUnitText(source: string): UnitText {
 }
 
 /** The settings of a text. Specifiers are not expanded, so this is not for settings that name units. */
-export const settingsOf = ({ options }: Pick<UnitText, 'options'>): FleetSettings =>
-  getOrCreate(settings, options, () => readFleetSettings('', options))
+export const settingsOf = ({ options }: Pick<UnitText, 'options'>): FleetSettings => readFleetSettings('', options)
 
 /** Whether a unit has data that an earlier version must not get unasked. `AutoRollback=yes` gives that consent. */
 export const guardsData = (text: Pick<UnitText, 'options'>): boolean =>
@@ -111,12 +108,6 @@ export const isServer = (text: UnitText): boolean => describeUnit(text).role ===
 export function requirementsOf(name: string, { options }: Pick<UnitText, 'options'>): FleetRequirements {
   const byName = getOrCreate(requirements, options, () => new Map())
   return getOrCreate(byName, name, () => readRequirements(name, options))
-}
-
-/** The settings of a unit with this text, with its specifiers expanded. */
-export function expandedSettingsOf(name: string, { options }: UnitText): FleetSettings {
-  const byName = getOrCreate(expandedSettings, options, () => new Map())
-  return getOrCreate(byName, name, () => readFleetSettings(name, options))
 }
 
 /** Whether a unit's name is that of a template, such as `web@.service`. */

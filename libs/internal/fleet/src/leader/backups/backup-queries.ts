@@ -2,7 +2,7 @@
 import { type BackupSet, readBackupSet, type Transfer } from '@cluster/rollout'
 import type { Unit } from '@cluster/scheduler'
 import { ownHomeOf } from '@cluster/scheduler/internal'
-import { dataName, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file/internal'
+import { dataName, readFleetSettings, type UnitOption } from '@cluster/unit-file/internal'
 import { findSharedPlace } from '../../registry/backup-records.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { splitCompanions } from '../../registry/data-copies.ts'
@@ -18,8 +18,8 @@ export function backupSetOf(view: ClusterView, job: string, application: string)
 }
 
 /** The secret that the text of a backup's service names. */
-export function secretOf(text: string): Transfer['secret'] | undefined {
-  const { secretSet: sha256, secrets, secretOnly: only } = readFleetSettings('', readOptionsOrEmpty(text))
+export function secretOf(options: readonly UnitOption[]): Transfer['secret'] | undefined {
+  const { secretSet: sha256, secrets, secretOnly: only } = readFleetSettings('', options)
   const version = secrets[0]?.version
   return sha256 === undefined || version === undefined ? undefined : { sha256, version, only }
 }

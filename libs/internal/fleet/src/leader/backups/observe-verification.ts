@@ -20,7 +20,7 @@ export function observeVerification(
   const isDestroying = records.application.get(set.application)?.state === 'destroying'
   const others = (): readonly BackupRecord[] => [...all].flatMap(([name, record]) => (name === job ? [] : record))
   return {
-    secret: isDestroying ? undefined : secretOf(units.get(job)?.text ?? ''),
+    secret: isDestroying ? undefined : secretOf(units.get(job)?.options ?? []),
     home: homeOfSet(view, set) ?? units.get(job)?.machine,
     eligible() {
       const members = set.units.flatMap((name) => units.get(name) ?? [])
