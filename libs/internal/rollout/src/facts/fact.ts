@@ -27,9 +27,10 @@ export function factUnion<const Options extends v.VariantOptions<'kind'>>(
 export const unknownFactText = 'a reason that this version does not know'
 
 /** A text that is equal for equal facts, whatever the order of their fields. */
-export const factKey = (value: object | undefined): string =>
-  JSON.stringify(value ?? null, (_, field: unknown) =>
-    typeof field === 'object' && field !== null
-      ? Object.fromEntries(Object.entries(field).sort(([one], [other]) => (one < other ? -1 : 1)))
-      : field,
-  )
+export function factKey(value: unknown): string {
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value ?? null)
+  if (Array.isArray(value)) return `[${value.map(factKey).join()}]`
+  const fields = Object.entries(value).filter(([, field]) => field !== undefined)
+  const texts = fields.map(([name, field]) => `${JSON.stringify(name)}:${factKey(field)}`)
+  return `{${texts.sort().join()}}`
+}
