@@ -218,6 +218,8 @@ it.skipIf(asksForEtcd(process.env))(
   async () => {
     await placeOn('m4')
     const since = `--since @${Date.now() / 1000}`
+    const readLoadTime = () => cluster.sh('m4', 'stat --format=%y "$(systemctl show -P FragmentPath ledger)"')
+    const loadedAt = await readLoadTime()
     await cluster.lab.cut('m3')
     await untilStatus(/failure tolerance/)
     await cluster.sh('m3', 'fleetctl cluster recover --yes')
@@ -231,8 +233,8 @@ it.skipIf(asksForEtcd(process.env))(
     await untilRunning('ledger', ['m4'])
     expect(await cluster.sh('m1', `journalctl -u fleetd ${since}`)).not.toContain('using the other members')
     expect(await cluster.sh('m4', 'cat /var/lib/fleet/trust/store-history')).not.toContain('"generation":1')
-    // The recovered store assigns the unit to m3. The original store has no quorum while m2 restarts, so whether the
-    // unit is fenced meanwhile depends on the speed of the host.
-    expect(await cluster.sh('m4', `journalctl -u fleetd ${since}`)).not.toContain('unit unloaded unit=ledger.service')
+    // The recovered store assigns the unit to m3, so an agent that followed it would unload the unit. A restart proves
+    // nothing: the original store has no quorum while m2 restarts, and a slow host fences the unit meanwhile.
+    expect(await readLoadTime()).toBe(loadedAt)
   },
 )
